@@ -9,7 +9,7 @@ from tests.support.permissions import USERS, Root, error, log_in, read_by_patter
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 
 def described(conn):

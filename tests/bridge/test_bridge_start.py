@@ -15,7 +15,7 @@ from tests.support.fast_clock import fast_clock
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, ready
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.main("0.11"), pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 SECONDS = 60  # for everything that takes a moment
 SPEED = 20

@@ -15,7 +15,7 @@ from tests.support.permissions import PASSWORD, Root
 from tests.support.wait import wait_until
 from tests.support.wire import name, to_partition
 
-pytestmark = [pytest.mark.main("0.11"), pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 GROUP, OF_GROUP = 32, 8
 SESSION, HEARTBEAT = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"

@@ -14,7 +14,7 @@ from tests.support.server import ROOT_PASSWORD
 from tests.support.standin import Standin
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 NAME = "iggy.test"  # as long as 127.0.0.1, which it replaces in a list of nodes
 THREADS = PARTITIONS = 3
@@ -134,7 +134,6 @@ def test_a_moved_name_is_followed_and_tls_checks_the_name(resolver, tmp_path):
         expect_move(resolver, [server.iggy_address], IGGY_TLS_ENABLED="true", IGGY_TLS_CA_FILE=authority.ca)
 
 
-@pytest.mark.costly
 def test_the_moved_names_of_a_cluster_are_followed(server, resolver):
     with Standin(server.iggy_address) as cluster:
         expect_move(resolver, cluster.addresses, naming_nodes(NAME))

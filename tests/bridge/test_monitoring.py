@@ -11,7 +11,7 @@ from tests.support.metrics import log_dir, metrics
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, page, ready
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.main("0.11"), pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 
 @pytest.mark.parametrize("kind", [GENERATIONS[-1], *APACHE])

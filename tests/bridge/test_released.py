@@ -59,6 +59,7 @@ def test_the_recording_is_read_as_the_release_read_it(generation, kind, tmp_path
         go_on(bridge.bootstrap)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("cluster", ["on", "off"])
 @pytest.mark.parametrize(("generation", "kind"), [("0.11", "0.11"), ("0.12", "0.12"), ("0.12", "cluster")])
 @pytest.mark.parametrize("release", CLUSTER_RELEASES)

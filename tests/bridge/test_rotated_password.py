@@ -14,7 +14,7 @@ from tests.support.kwire import batch, mktopic, perr, produce
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, page, ready
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.main("0.11"), pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 NEW = "the-new-password"
 REFUSED = (503, "not ready: Iggy has refused the gateway's user name or password")

@@ -23,7 +23,7 @@ from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.standin import Standin
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.main("0.11"), pytest.mark.build("asan"), pytest.mark.protocol_0_11]
+pytestmark = [pytest.mark.build("asan"), pytest.mark.protocol_0_11]
 
 SEED = effort.seed(1)
 PARTITIONS = {"by-kafka": 2, "by-iggy": 1}  # the name says which client creates the topic

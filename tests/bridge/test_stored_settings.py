@@ -19,7 +19,7 @@ from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 from tests.support.wire import Connection, to_partition
 
-pytestmark = [pytest.mark.main("0.11"), pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 SECONDS = 90
 HOUR_MS = 3_600_000

@@ -11,7 +11,7 @@ from tests.support.bridge import gateway
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch_all, mktopic, perr, produce, topic_id
 
-pytestmark = [pytest.mark.main("0.11"), pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 OFFSETS = "__kafka_offsets"
 UNKNOWN_TOPIC, INVALID_TOPIC, INVALID_CONFIG = 3, 17, 40

@@ -26,7 +26,7 @@ from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 from tests.support.wire import ident, name, stream_header, tlv
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 ALL, READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, _, DESCRIBE_CONFIGS, ALTER_CONFIGS = range(2, 12)
 GROUP, PREFIXED, DENY = 3, 4, 2
@@ -246,7 +246,6 @@ def test_the_log_names_each_change(site):
     wait_until(lambda: site.server.log().replace('"', "").count(fields) == 2)
 
 
-@pytest.mark.costly
 def test_the_limit_refuses_a_whole_request_and_all_acls_survive_a_kill():
     with with_logins() as server:
         site = Site(server)

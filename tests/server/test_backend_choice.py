@@ -11,7 +11,7 @@ from tests.support.kwire import fetch_all, mktopic
 from tests.support.permissions import log_in
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
-pytestmark = pytest.mark.main
+pytestmark = pytest.mark.build("asan")
 
 IGNORED = "IGGY_KAFKA_IGGY_PASSWORD has no effect without IGGY_KAFKA_BACKEND=iggy"
 

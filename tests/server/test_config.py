@@ -8,7 +8,7 @@ import pytest
 from tests import ROOT
 from tests.support.command_line import run
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 
 def test_help_goes_to_stdout():

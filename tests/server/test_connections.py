@@ -10,7 +10,7 @@ from tests.support.deployment import deployment
 from tests.support.kwire import batch, fetch_body, mktopic, perr
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.main("embedded"), pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 KINDS = ["embedded", "0.11"]
 TIMEOUT = {"timeout": 60_000}

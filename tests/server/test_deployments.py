@@ -12,7 +12,7 @@ from tests.support.compose import CONTAINERFILE, IMAGE, SERVICES, TEXT, environm
 from tests.support.deployment import deployment
 from tests.support.server import page
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])

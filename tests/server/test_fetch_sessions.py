@@ -9,7 +9,7 @@ from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch, fetch_body, mktopic, topic_id
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 SECONDS = 60
 UNKNOWN_TOPIC, NOT_FOUND, BAD_EPOCH, TOPIC_ID_ERROR = 3, 70, 71, 106
@@ -134,7 +134,6 @@ def test_requests_behind_a_waiting_one_get_no_session(bootstrap):
     assert [(answer["err"], answer["sid"]) for answer in answers] == [(0, 0), (BAD_EPOCH, 0), (0, 0)]
 
 
-@pytest.mark.costly
 def test_sessions_beyond_their_share_of_memory_are_served_as_full_requests():
     parts = [("none", partition, 0) for partition in range(20_000)]
     with deployment("embedded", MEMORY_BUDGET="64MiB") as server, contextlib.ExitStack() as stack:

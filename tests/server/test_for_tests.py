@@ -14,7 +14,7 @@ from confluent_kafka import Producer
 from tests.support.builds import binary
 from tests.support.server import ready, without_disk_warning
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 FREE = "127.0.0.1:0"
 

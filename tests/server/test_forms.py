@@ -11,7 +11,7 @@ from tests.support.kwire import Conn, mktopic
 from tests.support.permissions import log_in
 from tests.support.server import ROOT_PASSWORD, Server
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 SECRET = "zwei-Käffchen"
 ENCODINGS = ["utf-8", "utf-16-le", "utf-16-be"]

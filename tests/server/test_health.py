@@ -9,7 +9,7 @@ from tests.support.command_line import run, serve
 from tests.support.deployment import deployment
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, page, ready
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 
 def test_a_server_that_serves_is_live_and_ready():

@@ -15,7 +15,7 @@ from tests.support.permissions import PASSWORD, Root, error, log_in
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, page, ready
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 ROOT_LOGIN = f"{ROOT_USER}:{ROOT_PASSWORD}"
 CLOSED_PAGES = ("/metrics", "/api/v1/topics")
@@ -61,7 +61,6 @@ def test_an_upload_is_answered_after_its_head(server, method, header):
     assert conn.s.makefile("rb").read().startswith(b"HTTP/1.1 405" if method == "POST" else b"HTTP/1.1 200")
 
 
-@pytest.mark.costly
 @pytest.mark.parametrize(("addresses", "each"), [(1, 40), (8, 12)])
 def test_slow_requests_do_not_keep_out_a_health_check(addresses, each):
     with deployment("embedded", HTTP_ADDR="127.0.0.1:0") as own, contextlib.ExitStack() as stack:
@@ -86,7 +85,6 @@ def test_slow_requests_do_not_keep_out_a_health_check(addresses, each):
         wait_until(lambda: open_count() <= min(16 * addresses, 64))
 
 
-@pytest.mark.costly
 @pytest.mark.parametrize("path", ["/metrics", "/ready"])
 def test_requests_that_wait_for_iggy_do_not_keep_out_a_health_check(path):
     login = base64.b64encode(ROOT_LOGIN.encode()).decode()

@@ -8,7 +8,7 @@ from tests.support.builds import binary
 from tests.support.compose import IMAGE, environment_of
 from tests.support.server import Server
 
-pytestmark = pytest.mark.main
+pytestmark = pytest.mark.build("asan")
 
 OF_IMAGE = {f"IGGY_KAFKA_{name}": value for name, value in IMAGE.items()}
 

@@ -10,7 +10,7 @@ from tests.support.kwire import Conn, mktopic
 from tests.support.server import ready
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.main
+pytestmark = pytest.mark.build("asan")
 
 
 def test_the_default_health_check_of_haproxy_passes():

@@ -8,7 +8,7 @@ from confluent_kafka.admin import AdminClient
 from tests.support.deployment import deployment
 from tests.support.metrics import metrics
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 
 @pytest.fixture(scope="module")

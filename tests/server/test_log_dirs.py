@@ -8,7 +8,7 @@ from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, mktopic, produce
 from tests.support.metrics import log_dir
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 
 def file_sizes(server):

@@ -84,6 +84,7 @@ def test_one_address_has_only_some_connections_and_the_server_only_some_mechanis
         assert conn.rq("SaslHandshake", 1, {"mech": "PLAIN"}) == {"err": 33, "mechs": ["SCRAM-SHA-256"]}
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("mechanism", ["PLAIN", "SCRAM-SHA-256"])
 def test_librdkafka_logs_in_again_before_its_login_expires(mechanism):
     with with_logins(SASL_MAX_REAUTH_SECS=1) as own:

@@ -9,7 +9,7 @@ from tests.support.asks import connect, write
 from tests.support.kwire import mktopic
 from tests.support.server import Server
 
-pytestmark = pytest.mark.main
+pytestmark = pytest.mark.build("asan")
 
 
 def logged(server, field):

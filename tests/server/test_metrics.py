@@ -14,7 +14,7 @@ from tests.support.kwire import Conn, batch, fetch, mktopic, perr, produce
 from tests.support.metrics import metrics
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 @pytest.fixture
 def server():

@@ -17,7 +17,7 @@ from tests.support.server import environment
 from tests.support.wait import wait_until
 from tests.support.wire import Refusal, tlv, to_partition
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 NAMED = {"name": "tests", "ver": "1"}
 

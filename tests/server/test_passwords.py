@@ -19,7 +19,7 @@ from tests.support.server import ROOT_PASSWORD, ROOT_USER, page
 from tests.support.wait import wait_until
 from tests.support.wire import Connection, Refusal, ident, name
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 ACCEPTED, REFUSED, BLOCKED = "accepted", "refused", "blocked"
 LOGINS = {"SASL_ENABLED": "true", "HTTP_ADDR": "127.0.0.1:0"}
@@ -173,13 +173,11 @@ def expect_no_block_beside_an_old_password(server, ways):
             client.result()
 
 
-@pytest.mark.costly
 def test_an_old_password_blocks_no_other_user_of_the_embedded_log():
     with deployment("embedded", iggy=True, MAX_CONCURRENT_AUTHENTICATIONS=1, **LOGINS) as own:
         expect_no_block_beside_an_old_password(own, WAYS)
 
 
-@pytest.mark.costly
 def test_an_old_password_blocks_no_other_user_of_the_bridge():
     with deployment("0.12", MAX_CONCURRENT_AUTHENTICATIONS=1, **LOGINS) as both:
         expect_no_block_beside_an_old_password(both.gateway, (by_plain, by_http))
@@ -206,7 +204,6 @@ def expect_no_block_beside_its_own_old_password(server):
             client.result()
 
 
-@pytest.mark.costly
 def test_an_old_password_does_not_block_the_right_one_of_the_same_user():
     with deployment("embedded", iggy=True, **LOGINS) as own:
         expect_no_block_beside_its_own_old_password(own)
@@ -232,7 +229,6 @@ def test_tokens_are_bare_after_the_first_version_of_the_handshake():
         expect_bare_plain(both.gateway)
 
 
-@pytest.mark.costly
 def test_a_name_that_the_iggy_server_blocks_is_no_outage():
     """The Iggy server sees all clients of the bridge at one address."""
     sources = (f"127.0.0.{number}" for number in range(2, 250))

@@ -10,7 +10,7 @@ from tests.support.kwire import APIS, batch, fetch, mktopic, pparts, topic_id
 from tests.support.permissions import PASSWORD, ROWS, USER_ROWS, USERS, Root, error, log_in, read_by_pattern, topics
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 API_DEF = ROOT / "src/kafka/api.def"
 

@@ -16,7 +16,7 @@ from tests.support.kwire import batch, fetch, mktopic, perr
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.main("embedded"), pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 LOOPS = 4
 PRODUCE = "Produce", 7, {"acks": -1, "timeout": 60_000, "topics": [{"name": "t", "parts": [{"p": 0, "rec": batch(n=1)}]}]}

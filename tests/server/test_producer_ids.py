@@ -5,7 +5,7 @@ import pytest
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, list_offset, mktopic, perr, produce
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 IDS, IN_FLIGHT, PRODUCERS = 20_000, 200, 50
 

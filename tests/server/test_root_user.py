@@ -11,7 +11,7 @@ from tests import TESTS
 from tests.support.builds import binary
 from tests.support.deployment import deployment
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 WELL_KNOWN, IGNORED = "the root user has a well-known password", "a setting is ignored"
 

@@ -10,7 +10,7 @@ import pytest
 from tests import ROOT, TESTS
 from tests.support import crash_samples
 
-pytestmark = [pytest.mark.main, pytest.mark.build(None)]
+pytestmark = pytest.mark.build(None)
 
 SAMPLES = {name: sample.__doc__ for name, sample in vars(crash_samples).items() if name.startswith("test_")}
 

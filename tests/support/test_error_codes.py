@@ -5,7 +5,7 @@ import pytest
 from tests.support.kwire import CLOSED, SILENT
 from tests.support.permissions import error
 
-pytestmark = [pytest.mark.main, pytest.mark.build(None)]
+pytestmark = pytest.mark.build(None)
 
 
 @pytest.mark.parametrize("code", [0, 29])

@@ -9,7 +9,7 @@ from tests.support import fetch_rules, kwire
 from tests.support.fetch_rules import Asked, Checker, Request, Rule, Violation
 from tests.support.fetchers import Fetcher
 
-pytestmark = [pytest.mark.main, pytest.mark.build(None)]
+pytestmark = pytest.mark.build(None)
 
 
 def batch(base, end):

@@ -19,7 +19,7 @@ from tests.support.ledger import (
     Numbered,
 )
 
-pytestmark = [pytest.mark.main, pytest.mark.build(None)]
+pytestmark = pytest.mark.build(None)
 
 A, B, C = (Numbered("writer", number) for number in range(3))
 OTHER = Numbered("other", 0)

@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.deployment import deployment
 
-pytestmark = pytest.mark.main
+pytestmark = pytest.mark.build("asan")
 
 
 @pytest.mark.parametrize("end", ["stop", "kill"])

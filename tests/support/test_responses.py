@@ -7,7 +7,7 @@ import pytest
 
 from tests.support.kwire import CLOSED, SILENT, Closed, Conn, NoResponse, Probe, mktopic
 
-pytestmark = [pytest.mark.main, pytest.mark.build(None)]
+pytestmark = pytest.mark.build(None)
 
 HEARTBEAT = "Heartbeat", 0
 GOOD = struct.pack(">iih", 6, 1, 0)

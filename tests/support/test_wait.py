@@ -7,7 +7,7 @@ import pytest
 from tests.support import wait
 from tests.support.wait import TimedOut, wait_until
 
-pytestmark = [pytest.mark.main, pytest.mark.build(None)]
+pytestmark = pytest.mark.build(None)
 
 
 @pytest.fixture

@@ -108,7 +108,7 @@ def accepted_logins(server):
     return int(next(line for line in lines if 'outcome="accepted"' in line).split()[-1])
 
 
-@pytest.mark.main
+@pytest.mark.main("embedded")
 @pytest.mark.parametrize("kind", ["embedded", "0.11"])
 def test_each_user_sees_what_the_kafka_port_shows(kind):
     more = {} if kind == "embedded" else {"server_settings": HTTP}

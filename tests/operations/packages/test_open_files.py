@@ -5,7 +5,7 @@ import yaml
 
 from tests.support.compose import TEXT
 
-pytestmark = [pytest.mark.main, pytest.mark.build(None)]
+pytestmark = pytest.mark.build(None)
 
 HARD_LIMIT_OF_SYSTEMD = 524288  # a rootless container cannot get more
 

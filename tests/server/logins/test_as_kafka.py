@@ -11,7 +11,7 @@ from tests.support.kwire import Conn, mktopic, topic_id
 from tests.support.permissions import Root
 from tests.support.server import ROOT_USER
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 HERE = pathlib.Path(__file__).parent
 RECORDING = HERE / "kafka-4.4.0.txt"

@@ -56,7 +56,6 @@ def refusal_line(server, token, name, before=None, authorization_id=""):
     return wait_until(attempt, name, pause=0.3)[0]
 
 
-@pytest.mark.main
 @both_backends
 def test_each_bad_token_is_refused_with_its_cause_and_is_not_logged(kind, start, key, other_key):
     server, _ = start(kind, {"LOG_LEVEL": "debug"})
@@ -134,7 +133,6 @@ def test_on_the_bridge_a_name_needs_a_user(start, key):
         assert "does not exist" in refusal_line(server, key.sign(claims_of(sub=name)), f"{len(name)}-bytes.")
 
 
-@pytest.mark.main
 @both_backends
 def test_only_the_operator_lets_a_token_name_the_superuser(kind, start, key):
     token = key.sign(claims_of(sub=ROOT_USER))

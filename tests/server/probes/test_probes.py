@@ -4,7 +4,7 @@ import pytest
 
 from tests.server.probes import compare
 
-pytestmark = [pytest.mark.main, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 
 def test_answers_differ_from_kafka_only_where_a_rule_says_so():

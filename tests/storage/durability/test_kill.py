@@ -51,6 +51,7 @@ def under_load(server, acknowledged, seed, end):
     return result
 
 
+@pytest.mark.costly
 def test_every_acknowledged_record_survives_kill_9(server):
     print(f"seed {SEED}")
     acknowledged = Acknowledged()

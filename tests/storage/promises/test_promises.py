@@ -45,7 +45,6 @@ def test_clients_see_in_a_sample_what_they_saw_when_it_was_made(sample, end, tmp
         assert " error " not in server.log()
 
 
-@pytest.mark.main
 def test_only_the_start_that_converts_a_folder_logs_a_conversion(tmp_path):
     with folder.server_on(unpacked(OLDEST, tmp_path) / "stopped") as server:
         (line,) = [line for line in server.log().splitlines() if "converted the data folder" in line]
@@ -87,7 +86,6 @@ RAISED_LIMITS = {
 CORRECTED_DEFAULTS = {"TOPIC_DURABILITY": ("replicated", "auto"), "FETCH_BELOW_START": ("error", "auto")}
 
 
-@pytest.mark.main
 def test_the_defaults_requests_and_metrics_of_all_releases_are_served(tmp_path):
     lines = [line for one in RELEASES for line in (surface.RELEASES / f"{one}.served").read_text().splitlines()]
     served = set(surface.facts(binary(), tmp_path))
