@@ -115,7 +115,7 @@ spec:
             - name: IGGY_KAFKA_IGGY_PASSWORD
               valueFrom:
                 secretKeyRef: {name: "iggy-login", key: password}
-            # The image prefers this file, which follows the Secret. Images up to 0.5.0 use the variable above.
+            # The image prefers this file, which follows the Secret.
             - {name: CHART_IGGY_PASSWORD_FILE, value: /run/iggy-gateway-kafka/password}
             - {name: IGGY_KAFKA_TOPIC_DURABILITY, value: persisted}
             - {name: IGGY_KAFKA_BIND_ADDR, value: "0.0.0.0:9093"}
