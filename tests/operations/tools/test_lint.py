@@ -59,16 +59,29 @@ def test_a_fault_is_found_in(lint, path):
     assert status == 1 and os.path.basename(path) in text and (LINTED | TYPED)[path][2] in text
 
 
-def test_a_c_file_that_has_passed_is_not_checked_again(lint, tmp_path):
+def before_clang_tidy(folder, command):
+    """A PATH whose clang-tidy first runs this shell command."""
     subprocess.run([CHECK.with_name("setup"), "lint-c"], check=True)
-    runs, spy = tmp_path / "runs", tmp_path / "build/clang-tidy-16"
+    spy = folder / "build/clang-tidy-16"
     spy.parent.mkdir()
-    spy.write_text(f'#!/bin/sh\necho "$@" >> {runs}\nexec {shutil.which(spy.name)} "$@"\n')
+    spy.write_text(f'#!/bin/sh\n{command}\nexec {shutil.which(spy.name)} "$@"\n')
     spy.chmod(0o755)
+    return f"{spy.parent}:{os.environ['PATH']}"
 
+
+def test_a_c_file_that_has_passed_is_not_checked_again(lint, tmp_path):
+    path = before_clang_tidy(tmp_path, 'echo "$@" >> runs')
     for _ in range(2):
-        assert lint({"src/x.h": CLEAN["src/x.h"]}, PATH=f"{spy.parent}:{os.environ['PATH']}") == (0, "")
-    assert runs.read_text().count("src/x.h") == 1
+        assert lint({"src/x.h": CLEAN["src/x.h"]}, PATH=path) == (0, "")
+    assert (tmp_path / "runs").read_text().count("src/x.h") == 1
+
+
+def test_a_pass_is_not_recorded_if_a_header_is_edited_meanwhile(lint, tmp_path):
+    path = before_clang_tidy(tmp_path, '[ ! -e fixed ] || mv fixed src/n.h')
+    files = {"src/n.h": "#define N 0\n", "src/x.c": '#include "n.h"\nint x(int a) { return a / N; }\n'}
+
+    assert lint(files | {"fixed": "#define N 1\n"}, "src/x.c", PATH=path) == (0, "")
+    assert "by zero" in lint(files, "src/x.c", PATH=path)[1]
 
 
 @pytest.mark.parametrize("path, old, new", [("src/n.h", "1", "0"), ("src/x.c", "NOLINT", "a note")])
