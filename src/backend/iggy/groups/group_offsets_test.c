@@ -1,3 +1,5 @@
+#include <stdlib.h>
+
 #include "backend/iggy/groups/offsets_topic.h"
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/testing/bridge_rig_test.h"
@@ -546,6 +548,32 @@ TEST(a_topic_of_offsets_that_cannot_be_read_fails_the_read) { /* D12-13 */
     fake_refuse(&rig.server, IGGY_CMD_send_messages, IGGY_ERR_UNAUTHORIZED, 1);
     CHECK_EQ(commit_one("g", "orders", 0, 2), ST_DENIED);
     CHECK_EQ(fetch_one("g", "orders", 0), 1);
+    rig_close(&rig);
+}
+
+TEST(a_table_that_cannot_be_read_keeps_its_limit) { /* D12-9 */
+    CHECK_EQ(setenv("KGW_TEST_LIMITS", "offsets_table=4000", 1), 0);
+    open_with(IGGY_0_11, 1);
+    CHECK_EQ(unsetenv("KGW_TEST_LIMITS"), 0);
+    CHECK_EQ(commit_one("g", "orders", 0, 1), ST_OK);
+    CHECK_EQ(fetch_one("g", "orders", 0), 1);
+
+    fake_refuse(&rig.server, IGGY_CMD_poll_messages, IGGY_ERR_UNAUTHORIZED, FOR_EVER);
+    char group[16];
+    enum status st = ST_OK;
+    for (int i = 0; !st && i < 100; i++) {
+        snprintf(group, sizeof group, "new-%d", i);
+        st = commit_one(group, "b", 0, 1);
+    }
+    CHECK_EQ(st, ST_UNAVAILABLE);
+    CHECK_EQ(commit_one(group, "b", 0, 1), ST_UNAVAILABLE);
+    CHECK_EQ(commit_one("g", "orders", 0, 2), ST_OK);
+
+    /* A read shows that the new groups took less than their estimate. */
+    fake_refuse(&rig.server, IGGY_CMD_poll_messages, 0, 0);
+    CHECK_EQ(fetch_one("new-0", "b", 0), 1);
+    CHECK_EQ(fetch_one(group, "b", 0), -1);
+    CHECK_EQ(commit_one(group, "b", 0, 1), ST_OK);
     rig_close(&rig);
 }
 

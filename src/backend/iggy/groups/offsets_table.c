@@ -185,6 +185,8 @@ static struct offsets_block *block_find(const struct topic_offsets *t, uint32_t 
 /* NULL: no memory. */
 static struct offsets_block *block_add(struct topic_offsets *t, uint32_t partition) {
     assert(!block_find(t, partition));
+
+    /* Most topics need one block, and MEM_RESERVE would begin with eight. */
     if (t->blocks_count == t->blocks_room) {
         const uint32_t room = t->blocks_room > 0 ? 2 * t->blocks_room : 1;
         struct offsets_block *blocks = mem_grow(t->blocks, room * sizeof *blocks);

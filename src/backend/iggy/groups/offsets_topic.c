@@ -5,6 +5,7 @@
  *
  * The table lacks the appends since the last read, of this gateway and of others. So a commit with new offsets
  * reads first if the table may be full, or if this gateway has added UNREAD_BYTES_MAX since it last did so.
+ * If that read fails, all that this gateway has added since the last successful one counts as used.
  */
 #include "backend/iggy/groups/offsets_topic.h"
 
@@ -28,7 +29,7 @@
 #define OFFSETS_TABLE_BYTES_MAX ((int64_t)248 << 20)
 #define UNREAD_BYTES_MAX        ((int64_t)512 << 10)
 #define FREE_SHARE              32 /* commits that a read has covered may add this share of the free bytes */
-#define COMMIT_READ_MS          1000 /* after this wait, a commit goes on with the known table */
+#define COMMIT_READ_MS          1000 /* the timeout of the read that a commit waits for */
 
 struct offsets_topic {
     struct topic_log_owner owner;
@@ -262,13 +263,19 @@ static bool commit_admit(struct topic_commit *c, bool has_just_read) {
     struct offsets_topic *topic = c->loop->bridge->offsets_topic;
     const struct offsets_table *table = topic_log_lock(topic->log);
     const int64_t free_bytes = topic->bytes_max - table->bytes;
-    const enum status refusal = c->read_status ? ST_UNAVAILABLE : ST_POLICY;
-    c->added_bytes = commit_measure(c, table, free_bytes <= 0 && c->is_covered ? refusal : ST_OK);
+    const int64_t unread_bytes = atomic_load(&topic->unread_bytes);
+
+    enum status refusal = ST_OK;
+    if (c->read_status && unread_bytes >= free_bytes)
+        refusal = ST_UNAVAILABLE;
+    else if (c->is_covered && free_bytes <= 0)
+        refusal = ST_POLICY;
+    c->added_bytes = commit_measure(c, table, refusal);
 
     /* Far from the limit, one read is enough for all commits that have waited for it. */
     const int64_t unread_max = MAX(UNREAD_BYTES_MAX, c->is_covered ? free_bytes / FREE_SHARE : 0);
-    const bool is_admitted = c->added_bytes == 0 || has_just_read || c->read_status ||
-                             atomic_load(&topic->unread_bytes) < MIN(free_bytes, unread_max);
+    const bool is_admitted =
+        c->added_bytes == 0 || has_just_read || c->read_status || unread_bytes < MIN(free_bytes, unread_max);
     if (is_admitted)
         atomic_fetch_add(&topic->unread_bytes, c->added_bytes);
     topic_log_unlock(topic->log);
@@ -314,7 +321,12 @@ static void commit_on_read(struct op *op) {
         waiting->read_status = waiting->is_covered ? op->status : ST_OK;
     }
 
-    atomic_fetch_sub(&c->loop->bridge->offsets_topic->unread_bytes, c->read_bytes);
+    struct offsets_topic *topic = c->loop->bridge->offsets_topic;
+    if (op->status)
+        atomic_fetch_add(&topic->appended_bytes, c->read_bytes); /* left for the next read */
+    else
+        atomic_fetch_sub(&topic->unread_bytes, c->read_bytes);
+
     c->is_ready = true;
     commits_advance(commits, true);
 }
