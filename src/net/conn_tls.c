@@ -96,7 +96,7 @@ static const char *client_mistake(unsigned long error) {
 /*
  * Each reason has its own limit, so a port scanner does not hide an expired certificate. A probe that sends
  * nothing causes no warning. The caller of an outgoing connection logs that connection's failure.
- * A subject is no part of the limit's key, so many expired clients do not hide other reasons either.
+ * The rate limit ignores the certificate's subject, so all expired certificates count as one reason.
  */
 static void handshake_log(const struct conn *c, const char *cause) {
     static struct log_limit limits[256];

@@ -25,7 +25,7 @@ static inline void limit_use_set(struct limit_use *use, int64_t bytes) {
         atomic_store(&use->full_until_ms, 0);
 }
 
-/* A write was refused while so many bytes were used. */
+/* Records the refusal of a write. bytes: the use at that time. */
 static inline void limit_use_refuse(struct limit_use *use, int64_t bytes) {
     atomic_store(&use->refused_bytes, bytes);
     atomic_store(&use->full_until_ms, clock_ms() + LIMIT_REFUSAL_MS);
