@@ -122,6 +122,7 @@ def test_offsets_expire_when_their_group_has_no_members(server):
         assert seconds > RETENTION_S - 0.1, f"{group} lasted {seconds:.1f} s"
     assert all(time.monotonic() - groups.committed_at[group] > RETENTION_S for group in stay)
     assert groups.listed() == {"alive", "alive-too", "moved"}
-    assert all(f"group={group}" in server.log() or "suppressed" in server.log() for group in ends)
+    for group in ends:
+        server.wait_for_line(f'"deleted expired offsets of an inactive group" group="{group}"')
     for group in list(groups.members):
         groups.leave(group)
