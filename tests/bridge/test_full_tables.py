@@ -121,7 +121,6 @@ def test_gateways_that_write_at_once_pass_the_limit_only_a_little(gateways, monk
     assert 1 <= used_shares(gateways[1])["offsets_table"] < 1.5
 
 
-@pytest.mark.release
 @pytest.mark.parametrize("gateways", ["0.11"], indirect=True)
 def test_far_from_the_limit_many_new_groups_share_a_few_appends(gateways):
     """With a read after each 512 KiB, they would need at least 12, one after the other."""
