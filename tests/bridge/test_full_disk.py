@@ -59,7 +59,6 @@ def test_records_and_commits_get_retriable_errors_until_there_is_room(generation
         assert list(read_log(bridge.bootstrap, "t", 0)) == [(0, b"before"), (1, b"after")]
 
 
-@pytest.mark.release
 def test_a_commit_to_the_cluster_log_gets_a_retriable_error_until_there_is_room():
     with deployment("0.11", between=FullDisk, CLUSTER="on") as bridge, connect(bridge) as conn:
         create(bridge.bootstrap, "t", 1)

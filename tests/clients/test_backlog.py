@@ -12,6 +12,7 @@ from tests.support.wait import wait_until
 
 CLIENTS = ["franz-go", "sarama", "kafkajs", "librdkafka-current", "java-4.4"]
 PARTITIONS = 40
+LARGE = [pytest.param(where, 20_000, marks=[pytest.mark.release, pytest.mark.alone]) for where in ("server", "kafka")]
 
 
 @pytest.fixture(scope="module")
@@ -71,13 +72,6 @@ def check(bootstrap, client, count, folder):
 
 
 @pytest.mark.parametrize("client", CLIENTS)
-def test_a_backlog_is_stored_in_order(server, client, tmp_path):
-    check(server.bootstrap, client, 4_000, tmp_path)
-
-
-@pytest.mark.release
-@pytest.mark.alone
-@pytest.mark.parametrize("client", CLIENTS)
-@pytest.mark.parametrize("where", ["server", "kafka"])
-def test_a_backlog_of_200_mb_is_stored_in_order_here_and_on_apache_kafka(where, client, tmp_path, request):
-    check(request.getfixturevalue(where).bootstrap, client, 20_000, tmp_path)
+@pytest.mark.parametrize(("where", "count"), [("server", 4_000), *LARGE])
+def test_a_backlog_is_stored_in_order(where, count, client, tmp_path, request):
+    check(request.getfixturevalue(where).bootstrap, client, count, tmp_path)

@@ -10,6 +10,7 @@ from confluent_kafka import Producer
 
 from tests.operations.commands.inspection import succeeds
 from tests.support.asks import connect, done
+from tests.support.gated import one_in
 from tests.support.kwire import batch, mktopic, perr, produce
 
 pytestmark = pytest.mark.build("asan")
@@ -40,8 +41,7 @@ def test_later_batches_wait_only_while_the_first_one_is_retried(deploy, kind):
     assert send(conn, 2, 3) == [0, 0]
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("kind", ["embedded", "0.11"])
+@pytest.mark.parametrize("kind", one_in("packages", "embedded", ["embedded", "0.11"]))
 def test_aiokafka_goes_on_after_it_has_given_up_a_record_for_a_deleted_topic(deploy, caplog, kind):
     server = deploy(kind, AUTO_CREATE_TOPICS="false")
     conn = connect(server)

@@ -63,7 +63,7 @@ def test_clients_follow_a_stop_a_crash_and_the_return_without_a_reset(kind, tmp_
             assert not client.verdict()
 
 
-@pytest.mark.release
+@pytest.mark.release("packages")
 def test_a_kafkajs_consumer_reads_on_after_its_join_has_met_a_loading_coordinator(deploy, tmp_path, monkeypatch):
     """kafkajs does not repeat that JoinGroup. Its next heartbeat succeeds, so it fetches without the event GROUP_JOIN."""
     monkeypatch.setenv("SESSION_MS", "300000")

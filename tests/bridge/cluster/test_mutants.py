@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from tests import ROOT
+from tests.support.gated import one_in
 
 SRC = ROOT / "src"
 SUPPORT = [SRC / "testing/test_main.c"] + [
@@ -78,9 +79,8 @@ def objects(tmp_path_factory):
     return compiled
 
 
-@pytest.mark.release("mutants")
 @pytest.mark.build(None)
-@pytest.mark.parametrize("rule", MUTANTS)
+@pytest.mark.parametrize("rule", one_in("upgrades", "fencing", MUTANTS, pytest.mark.release("mutants")))
 def test_a_unit_test_fails_without(rule, objects, tmp_path):
     name, old, new = MUTANTS[rule]
     text = (SRC / "cluster" / name).read_text()

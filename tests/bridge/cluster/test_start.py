@@ -75,7 +75,6 @@ def test_a_node_id_in_use_is_refused(gateways):
     assert not errors(first)
 
 
-@SANITIZED_ONLY
 def test_a_paused_gateway_ends_if_another_has_taken_its_node_id():
     with deployment("0.12", gateways=1) as gateways:
         gateways.pause(1)
@@ -108,7 +107,6 @@ def test_a_missing_permission_is_named(gateways, iggy):
     assert gateways.settle() == [1] * SLOTS
 
 
-@SANITIZED_ONLY
 @ON_OUR_LISTENER
 def test_a_running_gateway_waits_for_a_permission_that_was_withdrawn(gateways, iggy):
     rights = {"global": {"manage_streams": True}}

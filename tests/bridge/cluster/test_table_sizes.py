@@ -262,10 +262,18 @@ def test_a_mirror_that_has_lost_commits_does_not_overrule_the_cluster_log(loss):
 # ---- at full size ----
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("cluster", ["off", "on"])
-@pytest.mark.parametrize("kind", ["0.11", "0.12"])
-def test_a_million_commits_and_100000_changes_leave_space_and_start_level(kind, cluster):
+@pytest.mark.parametrize(
+    ("kind", "cluster", "commits_count"),
+    [
+        pytest.param("0.11", "off", 200_000, marks=pytest.mark.release("packages")),
+        *(
+            pytest.param(kind, cluster, 1_000_000, marks=pytest.mark.release)
+            for kind in ("0.11", "0.12")
+            for cluster in ("off", "on")
+        ),
+    ],
+)
+def test_many_commits_and_a_tenth_as_many_changes_leave_space_and_start_level(kind, cluster, commits_count):
     groups = [f"{LONG_ID if n % 2 and kind == '0.12' else ''}group-{n}" for n in range(100)]
     topics = [f"topic-{n}" for n in range(10)]
 
@@ -283,7 +291,7 @@ def test_a_million_commits_and_100000_changes_leave_space_and_start_level(kind, 
             wait_until(lambda: has_commits(conn, groups, 1, last))
             assert all(own(conn, topic) == {"segment.ms": str(last + 1)} for topic in topics)
 
-        for end in range(2000, 10_001, 2000):
+        for end in range(2000, commits_count // len(groups) + 1, 2000):
             list(pool.map(tenth, range(10), [range(end - 2000, end)] * 10))
             wait_for_trims(gateways)
             wait_until(lambda: cluster == "off" or metrics(gateways[1])["cluster_unmirrored_groups"][()] == 0)

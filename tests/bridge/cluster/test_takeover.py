@@ -110,7 +110,7 @@ def test_members_outlive_a_crash_of_iggy_and_a_stop_does_not_wait_for_it(kind):
         go_on(gateways, members, 2)
 
 
-@SANITIZED_ONLY
+@pytest.mark.release("packages", builds=["release", "asan", "tsan"])
 def test_an_election_in_iggy_moves_no_client():
     with deployment("cluster", gateways=2, **SETTINGS) as gateways, gateways.connect(1) as conn:
         members = join_everywhere(gateways)

@@ -44,7 +44,7 @@ def rig(unread, clients):
 # ---- a gap ----
 
 
-@pytest.mark.parametrize("site", cases(sites=["0.11", "0.12"]))
+@pytest.mark.parametrize("site", cases(sites=["0.11", "0.12"], usual=["0.11"]))
 def test_iggy_s_sdk_sees_the_loss_and_the_gap(unread):
     with unread.crash(GAP):
         unread.send(NEW["few"])
@@ -74,7 +74,7 @@ def test_consumers_continue_behind_a_gap(rig, writer, gateways):
     assert_all_continue(rig, writer)
 
 
-@pytest.mark.parametrize("site", cases(sites=SITES[:4]))
+@pytest.mark.parametrize("site", cases(sites=SITES[:4], slow="0.11"))
 def test_consumers_continue_however_late_the_next_write_comes(rig):
     with rig.crash(GAP):
         pass
@@ -139,7 +139,7 @@ def test_consumers_are_reset_when_offsets_are_used_again(rig, fault, writer, amo
     assert_all_are_reset(rig, KEPT if fault == "lose" else [], NEW[amount], skips=fault == "recreate_while_down")
 
 
-@pytest.mark.parametrize(("site", "amount"), cases(NEW))
+@pytest.mark.parametrize(("site", "amount"), cases(NEW, slow="0.12-many"))
 def test_consumers_are_reset_if_the_sdk_writes_before_the_gateway_reconnects(rig, amount):
     with rig.crash():
         rig.send(NEW[amount])
@@ -147,7 +147,7 @@ def test_consumers_are_reset_if_the_sdk_writes_before_the_gateway_reconnects(rig
     assert_all_are_reset(rig, KEPT, NEW[amount], skips=False)
 
 
-@pytest.mark.parametrize("site", cases())
+@pytest.mark.parametrize("site", cases(slow="0.11"))
 def test_consumers_are_reset_if_a_recreated_topic_has_records_when_the_gateway_returns(rig):
     first = numbered("first", 3)
     with rig.gateways_down():

@@ -69,11 +69,10 @@ def endure(kind, folder, seconds):
             assert not client.verdict()
 
 
-@pytest.mark.long(10)
-def test_every_partition_keeps_a_leader(tmp_path, seconds):
-    endure("cluster", tmp_path, seconds)
-
-
-@pytest.mark.apache
-def test_every_partition_keeps_a_leader_on_apaches_nodes(tmp_path, pytestconfig):
-    endure("apache-cluster", tmp_path, 60 * (pytestconfig.option.minutes or 10))
+@pytest.mark.parametrize(
+    "kind",
+    [pytest.param("cluster", marks=pytest.mark.long(10)), pytest.param("apache-cluster", marks=pytest.mark.apache)],
+)
+def test_every_partition_keeps_a_leader(kind, tmp_path, request):
+    on_apache = 60 * (request.config.option.minutes or 10)
+    endure(kind, tmp_path, request.getfixturevalue("seconds") if kind == "cluster" else on_apache)

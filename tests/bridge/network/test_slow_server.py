@@ -13,6 +13,7 @@ from tests.support.application import RETRIED
 from tests.support.asks import connect, done, write
 from tests.support.bridge import GENERATIONS
 from tests.support.faults import HEADER, REGISTER
+from tests.support.gated import one_in
 from tests.support.kwire import mktopic, perr
 from tests.support.relay import Relay
 
@@ -89,8 +90,7 @@ def test_one_producers_short_timeout_does_not_fail_the_batches_of_others(kind, d
         assert probes.values(bridge.gateway, partition) == [b"%d" % number for number in range(ROUNDS)]
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("kind", GENERATIONS)
+@pytest.mark.parametrize("kind", one_in("packages", "0.11", GENERATIONS))
 def test_the_pauses_between_unanswered_logins_grow(kind, deploy, tmp_path):
     """A busy machine only makes the pauses longer."""
     bridge = deploy(kind, tmp_path, between=SlowServer)
@@ -109,7 +109,6 @@ def test_the_pauses_between_unanswered_logins_grow(kind, deploy, tmp_path):
     write_with_retries(bridge.gateway, b"x")
 
 
-@pytest.mark.release
 def test_a_lookup_that_times_out_makes_clients_ask_for_metadata_again(deploy, tmp_path):  # D4-3
     bridge = deploy("0.11", tmp_path, between=SlowServer, THREADS=1)
     probes.create(bridge.gateway)

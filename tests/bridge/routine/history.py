@@ -129,6 +129,19 @@ class Gateway:
         if relay:
             relay.mend()
 
+    def _replace(self, gateway, program, go_on):
+        self.note(f"  {gateway.bootstrap} gets {program or 'the current program'}")
+        assert gateway.stop() == 0
+        gateway.program = program
+        gateway.start()
+        go_on()
+
+    def upgrade_and_roll_back(self, go_on):
+        (old,) = {gateway.program for gateway in self.servers.brokers}
+        assert old, "the history must begin with an earlier release"
+        for program, gateway in itertools.product((None, old), self.servers.brokers):
+            self._replace(gateway, program, go_on)
+
     # ---- joined writes: with protocol 0.12, behind the relay ----
 
     @contextlib.contextmanager
@@ -165,13 +178,6 @@ class Gateway:
         self.servers.cluster.hang(0, failover=False)
         time.sleep(self.chance.uniform(0, BRIEF_PAUSE_SECONDS_MAX))
         self.servers.cluster.start(0)
-
-    def _replace(self, gateway, program, go_on):
-        self.note(f"  {gateway.bootstrap} gets {program or 'the current program'}")
-        assert gateway.stop() == 0
-        gateway.program = program
-        gateway.start()
-        go_on()
 
     def roll_back_and_upgrade(self, go_on):
         programs = releases.program(RELEASE_WITHOUT_JOINS), None
@@ -298,29 +304,30 @@ def check_first_reads(servers, topics_count):
         assert read_count < stored_count / 2, f"{read_count} of {stored_count} old records were read"
 
 
-def servers_of(kind, folder, is_cluster, relay):
+def servers_of(kind, folder, is_cluster, relay, program):
     if kind == "kafka":
         return KafkaCluster(folder), Control
     if kind == "embedded":
         return deployment(kind, folder, AUTO_CREATE_TOPICS=None), Embedded
 
     settings = {"front": relay, "crash_rules": kind in WITH_CRASH_RULES, "AUTO_CREATE_TOPICS": None}
-    servers = deployment(kind, folder, gateways=3 if is_cluster else None, **settings)
+    servers = deployment(kind, folder, gateways=3 if is_cluster else None, program=program, **settings)
     return servers, Cluster if is_cluster else Gateway
 
 
 def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=CLIENTS, only=(), has_short_pages=False,
-         has_near_clients=False, listener=None, loads=None):
+         has_near_clients=False, listener=None, loads=None, program=None):
     """So many events. kind: a single Iggy server that Bridge knows, "embedded" or "kafka". only: the names of the
     events, instead of all short ones. round_trip_ms: of the relays of progress.py; with 0 there are none.
     has_near_clients: only Iggy has a relay. listener: the program that serves as Iggy.
-    loads: for start_client, by the name of a client. Returns the stopped servers."""
+    loads: for start_client, by the name of a client. program: that of the gateways at first.
+    Returns the stopped servers."""
     timeline = Timeline(folder)
     timeline.note(f"--seed={seed}; logs and data: {folder}")
     chance, counts = random.Random(seed), collections.Counter()
     progress, seconds = Progress(), round_trip_ms / 1000
     relay = (lambda address: IggyRelay(address, seconds, progress, has_short_pages)) if seconds else None
-    servers, make = servers_of(kind, folder, is_cluster, relay)
+    servers, make = servers_of(kind, folder, is_cluster, relay, program)
     if listener:
         servers.server.program = listener
 

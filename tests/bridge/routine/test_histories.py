@@ -1,17 +1,25 @@
 """Routine events harm no record. README.md lists the events and the checks."""
 
+import itertools
 import os
 
 import pytest
 
 from tests.bridge.routine.history import LONG_EVENTS, play
-from tests.support import effort
+from tests.support import effort, releases
 
 pytestmark = [pytest.mark.slow, pytest.mark.spread, pytest.mark.needs("steady")]
 
-SIZES = [pytest.param(kind, 8, marks=pytest.mark.release) for kind in ("0.11", "0.12")]
-SIZES += [pytest.param("apache", 25, marks=pytest.mark.apache)]
+SITES = list(itertools.product(["cluster", "single"], [0, 20]))  # the gateways, and the round trip in ms
+HISTORIES = [
+    *(pytest.param(kind, 8, *site, marks=pytest.mark.release) for kind in ("0.11", "0.12") for site in SITES),
+    *(pytest.param("apache", 25, *site, marks=pytest.mark.apache) for site in SITES),
+    *(pytest.param("node", 8, gateways, 0, marks=pytest.mark.release) for gateways in ("cluster", "single")),
+    pytest.param("embedded", 8, "single", 2, marks=pytest.mark.release("storage")),
+    pytest.param("kafka", 8, "cluster", 20, marks=[pytest.mark.release, pytest.mark.build(None)]),  # the control
+]
 
+LAST_RELEASE = "bc2fb807"  # 0.6.0
 IDEMPOTENT_CLIENTS = "java", "franz-go", "librdkafka-idempotent"
 QUICK_CLIENTS = "franz-go", "sarama-idempotent", "librdkafka-idempotent"  # the start of Java takes longer than an event
 KILLS = {"round_trip_ms": 20, "only": ["kill_gateway"]}
@@ -55,25 +63,15 @@ def test_long_events(kind, round_trip_ms, gateways, tmp_path):
     play(kind, tmp_path, effort.seed(), count, names=IDEMPOTENT_CLIENTS, only=events, **setting)
 
 
-@pytest.mark.parametrize("round_trip_ms", [0, 20])
-@pytest.mark.parametrize("gateways", ["cluster", "single"])
-@pytest.mark.parametrize(("kind", "count"), SIZES)
+@pytest.mark.parametrize(("kind", "count", "gateways", "round_trip_ms"), HISTORIES)
 def test_many_events(kind, count, gateways, round_trip_ms, tmp_path):
     play(kind, tmp_path, effort.seed(), count, is_cluster=gateways == "cluster", round_trip_ms=round_trip_ms)
 
 
-@pytest.mark.release("storage")
-def test_many_events_on_the_embedded_log(tmp_path):
-    play("embedded", tmp_path, effort.seed(), 8, round_trip_ms=2)
-
-
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 @pytest.mark.parametrize("gateways", ["cluster", "single"])
-def test_many_events_on_the_stand_in(gateways, tmp_path):
-    play("node", tmp_path, effort.seed(), 8, is_cluster=gateways == "cluster")
-
-
-@pytest.mark.release
-@pytest.mark.build(None)
-def test_kafka_passes_the_same_checks(tmp_path):
-    play("kafka", tmp_path, effort.seed(), 8, round_trip_ms=20)
+@pytest.mark.parametrize("kind", ["0.11", "node"])  # the stand-in has protocol 0.12
+def test_a_rolling_upgrade_and_the_rollback_harm_no_record(kind, gateways, tmp_path):
+    """The last release writes the old records and their commits."""
+    setting = {"is_cluster": gateways == "cluster", "round_trip_ms": 20, "program": releases.program(LAST_RELEASE)}
+    play(kind, tmp_path, effort.seed(), 1, names=IDEMPOTENT_CLIENTS, only=["upgrade_and_roll_back"], **setting)

@@ -4,6 +4,7 @@ import pytest
 
 from tests.bridge.routine.history import RELEASE_WITHOUT_JOINS, play
 from tests.support import effort, releases
+from tests.support.gated import one_in
 from tests.support.ledger import DOUBLED
 
 pytestmark = [pytest.mark.slow, pytest.mark.spread, pytest.mark.needs("steady")]
@@ -11,6 +12,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.spread, pytest.mark.needs("steady")]
 CLIENTS = "java", "franz-go", "librdkafka-idempotent"
 KILLS = "kill_gateway_in_join", "kill_iggy_in_join"
 PAUSES = "pause_gateway_in_join", "pause_stand_in"
+HALVES = [(gateways, half) for gateways in ("cluster", "single") for half in (0, 1)]  # each within a test's time limit
 
 # Only with one partition at each gateway, and few records, does librdkafka have several batches of it in flight.
 LIBRDKAFKA_LOADS = {"single": (1, 0.06), "cluster": (3, 0.02)}
@@ -29,9 +31,7 @@ def test_a_kill_of_the_gateway_and_one_of_iggy_harm_no_record(tmp_path):
     assert joins_of(tmp_path, effort.seed(1), KILLS, 2, names=CLIENTS[1:]).refused
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("gateways", ["cluster", "single"])
-@pytest.mark.parametrize("half", [0, 1])  # each within the time limit of a test
+@pytest.mark.parametrize(("gateways", "half"), one_in("packages", ("single", 0), HALVES))
 def test_many_kills_and_pauses_harm_no_record(gateways, half, tmp_path):
     joins = joins_of(tmp_path, effort.seed() + half, KILLS + PAUSES, 25, gateways)
     assert len(joins.refused) == len(CLIENTS)

@@ -129,16 +129,13 @@ def run(cluster, rig, tmp_path, monkeypatch):
     return one
 
 
+@pytest.mark.parametrize("order", ["each", pytest.param("random", marks=pytest.mark.release(builds=["release", "tsan"]))])
 @pytest.mark.parametrize("name", WRITERS)
-def test_every_record_is_stored_and_read_in_order(cluster, run, name):
+def test_every_record_is_stored_and_read_in_order(cluster, run, name, order):
     client, write, kinds = WRITERS[name]
-    run(client, write, [(mishap, turn % 3) for turn, mishap in enumerate(kinds)])
-    assert cluster.counters().overlaps == 0
-
-
-@pytest.mark.release(builds=["release", "tsan"])
-@pytest.mark.parametrize("name", WRITERS)
-def test_the_same_holds_for_many_random_mishaps(run, name):
-    client, write, kinds = WRITERS[name]
-    chance = random.Random(f"{SEED} {name}")
-    run(client, write, [(chance.choice(kinds + mishaps.QUICK), chance.randrange(3)) for _ in range(100)])
+    if order == "each":
+        run(client, write, [(mishap, turn % 3) for turn, mishap in enumerate(kinds)])
+        assert cluster.counters().overlaps == 0
+    else:
+        chance = random.Random(f"{SEED} {name}")
+        run(client, write, [(chance.choice(kinds + mishaps.QUICK), chance.randrange(3)) for _ in range(100)])

@@ -84,7 +84,7 @@ def test_distributed_workers_share_connectors_and_take_them_over(where, tmp_path
             three.until("all lines, by the worker that is left", pipe.at_least)
 
 
-@pytest.mark.release
+@pytest.mark.release("packages")
 @pytest.mark.alone
 @pytest.mark.parametrize("where", ["run"], indirect=True)
 def test_the_offsets_stay_small_and_a_new_worker_goes_on_from_them(where, tmp_path):

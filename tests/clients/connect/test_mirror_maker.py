@@ -42,7 +42,7 @@ def positions(conn):
     return [json.loads(value)["offset"] for value in last.values()]
 
 
-@pytest.mark.release
+@pytest.mark.release("packages")
 def test_its_positions_stay_small_and_it_copies_nothing_twice_after_a_restart(tmp_path):
     sent = []
 

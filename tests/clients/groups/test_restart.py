@@ -5,6 +5,7 @@ import pytest
 from tests.clients.groups import acts
 from tests.clients.groups.course import KINDS, SETTINGS, course
 from tests.support.deployment import deployment
+from tests.support.gated import one_in
 
 pytestmark = pytest.mark.alone
 
@@ -50,8 +51,7 @@ def outcomes(request, tmp_path_factory):
     return groups.outcomes
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("name", plans())
+@pytest.mark.parametrize("name", one_in("packages", "mixed.range", plans()))
 def test_nothing_is_skipped_and_everybody_goes_on_at_the_commits(name, outcomes):
     if outcomes[name]:
         pytest.fail(outcomes[name])

@@ -36,7 +36,7 @@ def test_a_restart_causes_no_rebalance(classic, consumer, tmp_path):
         assert not any(groups.outcomes.values()), groups.outcomes
 
 
-@pytest.mark.release
+@pytest.mark.release("packages")
 def test_classic_members_of_java_4_keep_their_ids_and_partitions(tmp_path):
     """Their leader discards its metadata while no broker answers, and may then ask for a rebalance, on Kafka too."""
     plans = {"default": ("java-4.4", "default", one_of_two_is_static)}

@@ -118,7 +118,7 @@ def test_instances_share_the_work_and_survive_the_gateway(where, tmp_path):
         one.until("commits", words.committed)
 
 
-@pytest.mark.release
+@pytest.mark.release("packages")
 @pytest.mark.alone
 @pytest.mark.parametrize("where", ["run"], indirect=True)
 def test_the_changelog_stays_small_and_restores_the_counts(where, tmp_path):

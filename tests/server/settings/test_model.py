@@ -186,7 +186,7 @@ def test_the_bridge_reads_back_what_was_set(kind):
         run_with_restarts(bridge.gateway, ("retention.ms", "retention.bytes", "segment.bytes", "flush.messages"))
 
 
-@pytest.mark.release
+@pytest.mark.release("packages")
 def test_apache_kafka_agrees_with_the_model(monkeypatch):
     monkeypatch.setenv("KEXTRA", "\n".join(START_LINES))
     with deployment("kafka") as kafka:

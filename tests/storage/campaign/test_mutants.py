@@ -10,6 +10,7 @@ from typing import NamedTuple
 import pytest
 
 from tests import ROOT
+from tests.support.gated import one_in
 
 SRC, BUILD = ROOT / "src", ROOT / "build/release"
 PROGRAM = "iggy-gateway-kafka"
@@ -95,8 +96,9 @@ def search(mutant, program):
     return next((line for line in done.stdout.splitlines() if line.startswith("FINDING")), None)
 
 
-@pytest.mark.release("mutants")
-@pytest.mark.parametrize("rule", MUTANTS)
+@pytest.mark.parametrize(
+    "rule", one_in("upgrades", "no batch passes a refused one", MUTANTS, pytest.mark.release("mutants"))
+)
 def test_the_campaign_fails_without(rule, tmp_path):
     mutant = MUTANTS[rule]
     assert (SRC / mutant.file).read_text().count(mutant.text) == 1, f"{mutant.file} has changed: update the mutant"

@@ -17,6 +17,7 @@ from confluent_kafka import Consumer, KafkaError, TopicPartition
 
 from tests.storage.durability.load import PATIENCE_S
 from tests.storage.power.test_power_cuts import SEED, Machine
+from tests.support.gated import in_packages_for
 from tests.support.kwire import Closed, Conn, batch, batches, fetch, mktopic, perr, produce
 from tests.support.wait import wait_until
 
@@ -108,8 +109,13 @@ def interrupt(machine, end, faults, truth):
         return writing.result()
 
 
-@pytest.mark.long(2)
-@pytest.mark.parametrize("end", ENDS)
+@pytest.mark.parametrize(
+    "end",
+    [
+        *(pytest.param(end, marks=pytest.mark.long(2)) for end in ENDS),
+        pytest.param("power cut", id="a few power cuts", marks=in_packages_for(15)),
+    ],
+)
 def test_every_key_has_its_acknowledged_state_after(end, preload, tmp_path, seconds):
     machine, faults = Machine(preload, tmp_path, SEED, COMPACTION_MEMORY="8KiB"), tmp_path / "faults"
     server, truth = machine.server, dict.fromkeys(KEYS, b"first")

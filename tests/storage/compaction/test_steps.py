@@ -212,7 +212,6 @@ def test_a_crash_or_a_power_cut_at_each_step_keeps_the_state_of_every_key(run):
     check_images(images)
 
 
-@pytest.mark.release
 def test_a_backup_at_each_step_keeps_the_state_of_every_key(run, tmp_path):
     _, images = run
     with server_with(images, KEEP) as source:
@@ -223,7 +222,7 @@ def test_a_backup_at_each_step_keeps_the_state_of_every_key(run, tmp_path):
             check(conn, partition)
 
 
-@pytest.mark.release
+@pytest.mark.release("packages")
 def test_compaction_completes_after_a_crash_or_a_power_cut_at_each_step(run):
     _, images = run
     with server_with(images, COMPACT).start() as server:

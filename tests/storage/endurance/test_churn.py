@@ -1,4 +1,4 @@
-"""Topics are deleted, recreated and grown while Kafka and Iggy clients use them (churn.py). The program has a sanitizer, which must report nothing.
+"""Topics are deleted, recreated and grown while Kafka and Iggy clients use them (churn.py). In --long the program has a sanitizer, which must report nothing.
 
 --seed repeats the choices of a run, though not their order in time.
 """
@@ -13,6 +13,7 @@ from tests.server.sanitized.drive import SETTINGS, Trial, end_by_signal
 from tests.storage.endurance.churn import IGGY, KAFKA, STREAM, IggyClient, KafkaClient
 from tests.support import effort
 from tests.support.deployment import deployment
+from tests.support.gated import in_packages_for
 from tests.support.wire import name
 
 SEED = effort.seed()
@@ -39,8 +40,13 @@ def churn(trial, seed, seconds, succeeded):
         client.join()
 
 
-@pytest.mark.long(4)
-@pytest.mark.parametrize("build", [pytest.param(one, marks=pytest.mark.build(one)) for one in ("asan", "tsan")])
+@pytest.mark.parametrize(
+    "build",
+    [
+        *(pytest.param(one, marks=[pytest.mark.long(4), pytest.mark.build(one)]) for one in ("asan", "tsan")),
+        pytest.param("release", marks=in_packages_for(20)),
+    ],
+)
 def test_topics_that_come_and_go_while_everybody_uses_them(build, seconds):
     succeeded = Counter()
     with deployment("embedded", iggy=True, **SETTINGS | {"LOG_LEVEL": "info", "GROUP_INITIAL_REBALANCE_DELAY_MS": 50}) as server:

@@ -10,12 +10,15 @@ import pytest
 from tests.clients.groups.course import SETTINGS, course
 from tests.storage.endurance.soak import IggyClient, KafkaClient, Usage, growth, members_come_and_go
 from tests.support.deployment import deployment
+from tests.support.gated import in_packages_for
 
 CLIENT = "confluent-kafka-python"
 LIMITS = {"SEGMENT_BYTES": "4MiB", "RETENTION_BYTES": "16MiB"}  # for each partition; small, so that the size on disk is soon steady
 
 
-@pytest.mark.long(12)
+@pytest.mark.parametrize(
+    (), [pytest.param(id="at-length", marks=pytest.mark.long(12)), pytest.param(id="briefly", marks=in_packages_for(180))]
+)
 @pytest.mark.alone
 @pytest.mark.needs("iggy_python")
 def test_nothing_is_lost_and_nothing_grows(tmp_path, seconds):

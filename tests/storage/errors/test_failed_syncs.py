@@ -20,6 +20,7 @@ from tests.storage.errors.disks import run
 from tests.storage.errors.steered import STORAGE_ERROR, numbered, one
 from tests.storage.power.disk import Disk
 from tests.support.asks import LATEST, commit, commits, offset_at, try_commit
+from tests.support.gated import one_in
 from tests.support.joins import heartbeat, join_classic
 from tests.support.kwire import batch, pparts
 from tests.support.wait import wait_until
@@ -188,9 +189,10 @@ def test_members_join_again_when_a_volume_comes_back_without_its_unsynced_record
     assert offset_at(server.conn, "t", LATEST) == 10
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("end", ["stop", "kill"])
-@pytest.mark.parametrize("kind", ["ext4", "xfs"])
+@pytest.mark.parametrize(
+    ("kind", "end"),
+    one_in("packages", ("ext4", "kill"), [(kind, end) for kind in ("ext4", "xfs") for end in ("stop", "kill")]),
+)
 def test_members_join_again_after_their_file_system_was_shut_down(start, volume, kind, end):
     disk = volume(kind)
     server = start(disk)

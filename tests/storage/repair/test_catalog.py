@@ -44,7 +44,6 @@ def test_a_missing_file_of_the_catalog_costs_nothing(data, name):
     assert rows(data) == before and not missing(data)
 
 
-@pytest.mark.release
 def test_without_the_copy_a_zeroed_page_costs_at_most_its_own_table(data, tmp_path):
     (data / "catalog.copy").unlink()
     before = rows(data)

@@ -16,6 +16,7 @@ from tests.storage.promises import folder
 from tests.storage.promises.test_promises import SAMPLES, unpacked
 from tests.storage.repair.directories import RECORDS, flip, flip_batch, missing, offsets_in, overwrite, repair, segment, server_on
 from tests.support.asks import connect, offsets_of
+from tests.support.gated import one_in
 from tests.support.peers import need_packages
 
 CHANGING_CALLS = ("pwritev", "renameat", "renameat2", "linkat", "unlinkat", "mkdirat", "fdatasync")
@@ -98,8 +99,7 @@ def test_a_repair_that_finds_the_disk_full_can_be_repeated(samples, with_backup,
         check_is_whole(data)
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("data", ["stopped", "killed", "backup"], indirect=True)
+@pytest.mark.parametrize("data", one_in("packages", "killed", ["stopped", "killed", "backup"]), indirect=True)
 def test_a_repair_that_is_killed_at_any_change_can_be_repeated(data, with_backup, tmp_path):
     need_packages("strace")
     corrupt_each_kind(data)
@@ -123,7 +123,7 @@ def test_a_repair_that_is_killed_at_any_change_can_be_repeated(data, with_backup
 
 @pytest.mark.parametrize("end", folder.ENDS)
 @pytest.mark.parametrize("sample", SAMPLES)
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_directory_of_an_earlier_program_is_sound_and_can_be_repaired(sample, end, tmp_path):
     recorded = json.loads((folder.SAMPLES / f"{sample}.json").read_bytes())
     data = unpacked(sample, tmp_path) / end

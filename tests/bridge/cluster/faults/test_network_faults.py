@@ -8,15 +8,15 @@ from tests.support import effort
 
 pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.spread, pytest.mark.needs("standin", "steady")]
 
+# Alone, because on a busy machine the nodes hold elections, which can block a partition before any fault.
+APACHE = [pytest.mark.apache, pytest.mark.history, pytest.mark.alone]
+APACHE += [pytest.mark.needs("iggy_python"), pytest.mark.protocol_0_11]
 
-def seeds(count):
-    """From 1 on, or only that of --seed."""
-    return pytest.mark.parametrize("seed", sorted({effort.seed(seed) for seed in range(1, count + 1)}))
 
-
-def play(kind, folder, seed, authority):
-    with history(kind, folder, seed, iggy_tls=authority if seed % 3 == 0 else None) as run:
-        run.play()
+def histories(name, kind, count, marks):
+    """With the seeds from 1 on, or only with that of --seed."""
+    seeds = sorted({effort.seed(seed) for seed in range(1, count + 1)})
+    return [pytest.param(kind, seed, id=f"{name}-{seed}", marks=marks) for seed in seeds]
 
 
 def test_partitions_and_each_fault_of_a_gateway(tmp_path):
@@ -31,23 +31,14 @@ def test_partitions_and_each_fault_of_a_gateway(tmp_path):
         run.network_round(network_faults.requests_are_overtaken, blows.join)
 
 
-@pytest.mark.release("network")
-@seeds(50)
-def test_a_history_on_the_standin(tmp_path, seed, authority):
-    play("cluster", tmp_path, seed, authority)
-
-
-@pytest.mark.release("network")
-@seeds(6)
-def test_a_history_on_a_single_server(tmp_path, seed, authority):
-    play("0.11", tmp_path, seed, authority)
-
-
-@pytest.mark.apache
-@pytest.mark.history
-@pytest.mark.alone  # on a busy machine the nodes hold elections, which can block a partition before any fault
-@pytest.mark.needs("iggy_python")
-@seeds(10)
-@pytest.mark.protocol_0_11
-def test_a_history_on_apaches_nodes(tmp_path, seed, authority):
-    play("apache-cluster", tmp_path, seed, authority)
+@pytest.mark.parametrize(
+    ("kind", "seed"),
+    [
+        *histories("the-standin", "cluster", 50, pytest.mark.release("network")),
+        *histories("a-single-server", "0.11", 6, pytest.mark.release("network")),
+        *histories("apaches-nodes", "apache-cluster", 10, APACHE),
+    ],
+)
+def test_a_history_on(kind, seed, tmp_path, authority):
+    with history(kind, tmp_path, seed, iggy_tls=authority if seed % 3 == 0 else None) as run:
+        run.play()

@@ -16,6 +16,7 @@ from tests.support import effort
 pytestmark = [pytest.mark.slow, pytest.mark.needs("standin", "steady")]
 
 BALLAST = 150_000  # bytes per second: a slot is trimmed after 8 minutes
+APACHE = [pytest.mark.apache, pytest.mark.history, pytest.mark.needs("iggy_python"), pytest.mark.protocol_0_11]
 
 
 def endure(kind, folder, seconds):
@@ -37,7 +38,7 @@ def test_a_late_commit_does_not_count(tmp_path):
         run.depose()
 
 
-@pytest.mark.release
+@pytest.mark.release("packages")
 def test_each_fault_of_a_gateway_once(tmp_path):
     with ordeal("cluster", tmp_path, effort.seed(1)) as run:
         run.depose()
@@ -45,17 +46,12 @@ def test_each_fault_of_a_gateway_once(tmp_path):
             run.round()
 
 
-@pytest.mark.long(20)
-def test_many_faults(tmp_path, seconds):
-    endure("cluster", tmp_path, seconds)
-
-
-@pytest.mark.apache
-@pytest.mark.history
-@pytest.mark.needs("iggy_python")
-@pytest.mark.protocol_0_11
-def test_twenty_minutes_on_apaches_nodes(tmp_path, pytestconfig):
-    endure("apache-cluster", tmp_path, 60 * (pytestconfig.option.minutes or 20))
+@pytest.mark.parametrize(
+    "kind", [pytest.param("cluster", marks=pytest.mark.long(20)), pytest.param("apache-cluster", marks=APACHE)]
+)
+def test_many_faults(kind, tmp_path, request):
+    on_apache = 60 * (request.config.option.minutes or 20)
+    endure(kind, tmp_path, request.getfixturevalue("seconds") if kind == "cluster" else on_apache)
 
 
 def build_without(folder, file, function):
@@ -70,7 +66,7 @@ def build_without(folder, file, function):
     return str(folder / "build/release/iggy-gateway-kafka")
 
 
-@pytest.mark.release("mutants")
+@pytest.mark.release("upgrades")
 def test_the_checks_fail_without_fencing(tmp_path, monkeypatch):
     monkeypatch.setenv("IGGY_KAFKA_BIN", build_without(tmp_path / "copy", "src/cluster/fold.c", "follows_head"))
 
