@@ -36,6 +36,7 @@ LIBRARIES = {
     "segmentio-kafka-go": "kafka-go with the balancer `Hash`",
     "platformatic-kafka": "@platformatic/kafka",
 }
+ONE_FOR_EACH_PARTITIONER = ("java-4.4", "librdkafka-current", "sarama", "platformatic-kafka")
 
 
 def partitioner_of(library):
@@ -45,7 +46,7 @@ def partitioner_of(library):
 
 
 @pytest.mark.parametrize(
-    "client", [pytest.param(name, marks=[pytest.mark.release] if name in clients.WRAPPERS else []) for name in LIBRARIES]
+    "client", [pytest.param(name, marks=[] if name in ONE_FOR_EACH_PARTITIONER else [pytest.mark.release]) for name in LIBRARIES]
 )
 def test_each_key_stays_in_its_partition(client, deploy, tmp_path):
     broker = deploy("embedded", iggy=True)

@@ -65,8 +65,9 @@ def kafka_consumer(address, count):
 @pytest.mark.parametrize(
     ("kind", "partitioner", "language"),
     [
-        ("embedded", "java", "python"),
+        ("embedded", "librdkafka", "python"),
         ("embedded", "librdkafka", "rust"),
+        pytest.param("embedded", "java", "python", marks=pytest.mark.release("upgrades")),
         pytest.param("embedded", "java", "rust", marks=pytest.mark.release),
         *(pytest.param("apache", one, "python", marks=pytest.mark.apache) for one in ("java", "librdkafka")),
     ],

@@ -41,7 +41,14 @@ def test_at_most_two_of_thirty_public_services_need_more_than_the_name():
     assert len(CASES) == 30 and sum("change" in case for case in CASES.values()) <= 2
 
 
-@pytest.mark.parametrize("name", CASES)
+# The services of --all have each feature of these.
+SIMILAR = {
+    "host-on-second-port", "controller-first", "another-host-name", "six-partitions", "every-address", "no-automatic-topics",
+    "no-protocol-map", "volume-at-log-dirs", "confluent-jmx", "confluent-host-first", "confluent-host-on-9093",
+}
+
+
+@pytest.mark.parametrize("name", [pytest.param(one, marks=[pytest.mark.release("packages")] if one in SIMILAR else []) for one in CASES])
 def test_a_public_service_is_healthy_and_keeps_its_records(start, name):
     case = CASES[name]
     if "change" in case:
