@@ -8,7 +8,7 @@ from tests import ROOT
 
 # The part of --release, and the arguments of tools/clean_debian.
 SYSTEMS = {
-    "12": ("clean-debian", "run"),
+    "12": ("packages", "run"),
     "13": ("clean-debian", "--debian=trixie no-apt sudo-test"),
     "testing": ("clean-debian", "--debian=testing sudo-run sudo-test"),
     "12-all": ("clean-debian-all", "all"),

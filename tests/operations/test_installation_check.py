@@ -173,7 +173,7 @@ def test_a_buffered_topic_fails_on_apaches_server(deploy: Deploy) -> None:
     assert LOST in report.failures and "buffered" in report.text
 
 
-@RELEASE
+@pytest.mark.release("packages")
 @pytest.mark.parametrize("source", ["manual", "workflow"])
 def test_the_command_for_compose_passes_with_a_mock_of_docker(deploy: Deploy, tmp_path: Path, source: str) -> None:
     settings = {name: value for name, value in settings_of("gateway").items()
@@ -221,7 +221,7 @@ def test_tls_and_sasl_pass_only_with_the_right_password_and_ca(deploy: Deploy, t
     assert report.status == 3 and "certificate verify failed" in report.text
 
 
-@RELEASE
+@pytest.mark.release("packages")
 def test_retries_are_checked_with_a_client_certificate(deploy: Deploy, tmp_path: Path) -> None:
     authority, file = Authority(tmp_path, "right"), tmp_path / "client.conf"
     bridge, own = deploy("0.12", **files_of(authority.issue(), authority.ca)), authority.issue()
@@ -232,7 +232,7 @@ def test_retries_are_checked_with_a_client_certificate(deploy: Deploy, tmp_path:
     assert report.status == 0 and RETRY in report.text
 
 
-@RELEASE
+@pytest.mark.release("packages")
 def test_retries_are_left_out_without_a_verified_certificate(deploy: Deploy, tmp_path: Path) -> None:
     bridge, file = deploy("0.12", **files_of(Authority(tmp_path, "unknown").issue())), tmp_path / "client.conf"
     file.write_text("security.protocol=SSL\nenable.ssl.certificate.verification=false")
@@ -241,13 +241,13 @@ def test_retries_are_left_out_without_a_verified_certificate(deploy: Deploy, tmp
     assert report.status == 0 and "Retries were not checked" in report.text and RETRY not in report.text
 
 
-@RELEASE
+@pytest.mark.release("packages")
 def test_a_closed_port_is_reported() -> None:
     report = check(f"127.0.0.1:{free_ports()}", "--timeout=6")
     assert report.status == 3 and "Connection refused" in report.text
 
 
-@RELEASE
+@pytest.mark.release("packages")
 def test_a_refused_replication_factor_is_reported(deploy: Deploy) -> None:
     report = check(deploy("0.12").bootstrap, "--replication-factor=3")
     assert report.status == 3 and "INVALID_REPLICATION_FACTOR" in report.text and "delete" not in report.text
@@ -287,7 +287,7 @@ def test_a_failing_command_is_reported_apart_from_its_output(deploy: Deploy) -> 
     assert_nothing_is_left(bridge)
 
 
-@RELEASE
+@pytest.mark.release("packages")
 def test_a_hanging_command_is_ended_with_its_children(deploy: Deploy) -> None:
     bridge = deploy("0.12")
     report = check(bridge.bootstrap, "--timeout=30", "--kill-command=sleep 600 & echo $!; wait")
@@ -307,7 +307,7 @@ def test_a_signal_leaves_nothing(deploy: Deploy, name: str) -> None:
     assert_nothing_is_left(bridge)
 
 
-@RELEASE
+@pytest.mark.release("packages")
 def test_the_topic_and_the_group_are_named_if_iggy_stays_down(deploy: Deploy) -> None:
     bridge = deploy("0.12")
     report = check(bridge.bootstrap, "--timeout=30", action=lambda _: bridge.server.kill())

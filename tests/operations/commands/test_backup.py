@@ -29,6 +29,7 @@ from tests.storage.durability.test_disk import Mount, ends_badly
 from tests.storage.power import readers
 from tests.storage.promises import folder
 from tests.support.deployment import deployment
+from tests.support.gated import one_in
 from tests.support.kwire import batch, mktopic, perr, produce
 from tests.support.wait import wait_until
 
@@ -208,9 +209,9 @@ def test_the_commands_say_why_they_are_not_for_the_bridge(words, tmp_path):
     assert code == 2 and "the Iggy server stores all data" in errors
 
 
-@pytest.mark.release
 @pytest.mark.alone
-def test_ten_gigabytes_in_thousands_of_files_need_little_memory(tmp_path):
+@pytest.mark.parametrize(("megabytes", "size"), one_in("packages", (1200, "1.1 GiB"), [(1200, "1.1 GiB"), (10_000, "9.3 GiB")]))
+def test_gigabytes_in_thousands_of_files_need_little_memory(tmp_path, megabytes, size):
     try:
         with deployment("embedded", tmp_path) as server, connect(server) as conn:
             assert mktopic(conn, "large") == mktopic(conn, "long", 1, {"segment.ms": "1"}) == 0
@@ -220,16 +221,16 @@ def test_ten_gigabytes_in_thousands_of_files_need_little_memory(tmp_path):
                 append(conn, f"wide-{number // 1000}", [(None, b"v")], number % 1000)
                 append_segment(conn, "long", [(None, b"v")])
             megabyte = batch([(None, os.urandom(1_000_000))])
-            for _ in range(10_000):
+            for _ in range(megabytes):
                 assert perr(produce(conn, [("large", 0, megabyte)], acks=1, timeout=PATIENCE_S * 1000))["err"] == 0
 
             # The limit on the data segment covers all private memory that can be written.
             limits = ("prlimit", "--data=50000000", "--nofile=1024")
             for data, *words in ((server.data, "backup", tmp_path / "copy"), (tmp_path / "copy", "verify")):
-                assert "3002 partitions, 9.3 GiB" in succeeds(data, *words, wrapper=limits)
+                assert f"3002 partitions, {size}" in succeeds(data, *words, wrapper=limits)
 
         with deployment("embedded", data=str(tmp_path / "copy")) as restored, consumer_of(restored) as consumer:
             assert len(read_all(consumer, "long")[0]) == 3000
-            assert consumer.get_watermark_offsets(TopicPartition("large", 0), PATIENCE_S) == (0, 10_000)
+            assert consumer.get_watermark_offsets(TopicPartition("large", 0), PATIENCE_S) == (0, megabytes)
     finally:
         shutil.rmtree(tmp_path)

@@ -75,7 +75,7 @@ def test_the_server_stops_during_requests(kind):
         assert {status for _, status in served} <= {200, 503}
 
 
-@pytest.mark.release(builds=["asan"])
+@pytest.mark.build("asan")
 def test_waiting_requests_leave_room_for_health_checks():
     with serving("0.12") as (server, iggy), concurrent.futures.ThreadPoolExecutor(12) as pool:
         api = Api(server)

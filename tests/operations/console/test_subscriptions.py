@@ -103,14 +103,13 @@ def test_a_misspelling_is_two_clicks_away_with_the_classic_protocol(tab, shop):
         assert Api(shop).ask("group", id="absent")[0] == 404
 
 
-@pytest.mark.release
 @pytest.mark.parametrize(
     "protocol, option, subscription, advice",
     [
         ("classic", "--topic", "ordres missing", MISSING),
-        ("classic", "--include", "no topic", NO_TOPIC),
-        ("consumer", "--topic", "ordres missing", MISSING),
-        ("consumer", "--include", "no topic", NO_TOPIC),
+        pytest.param("classic", "--include", "no topic", NO_TOPIC, marks=pytest.mark.release),
+        pytest.param("consumer", "--topic", "ordres missing", MISSING, marks=pytest.mark.release),
+        pytest.param("consumer", "--include", "no topic", NO_TOPIC, marks=pytest.mark.release),
     ],
 )
 def test_a_misspelling_of_the_java_consumer_is_two_clicks_away(tab, shop, protocol, option, subscription, advice):

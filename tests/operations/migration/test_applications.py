@@ -10,16 +10,15 @@ from tests.clients.connect.test_connect import distributed
 from tests.clients.connect.workers import Pipe
 from tests.clients.streams.test_streams import Application
 from tests.clients.streams.words import PARTITIONS, WORDS
+from tests.support.gated import one_in
 from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.places import Place, place
-
-pytestmark = pytest.mark.release
 
 # Kafka compacts the changelog early, so that its offsets change in the move.
 EARLY_COMPACTION = {"topic_segment_ms": 100, "topic_min_cleanable_dirty_ratio": 0.01}
 
 
-@pytest.fixture(params=["run", "gateways"])
+@pytest.fixture(params=one_in("upgrades", "gateways", ["run", "gateways"]))
 def here(request, tmp_path):
     with place(request.param, tmp_path) as found:
         yield found

@@ -14,6 +14,7 @@ from tests import TESTS
 from tests.operations.migration.test_refusals import assert_one_error, errors
 from tests.support.authority import Authority, Certificate, files_of, openssl
 from tests.support.deployment import deployment
+from tests.support.gated import one_in
 from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.peers import HOME, installed
 
@@ -139,15 +140,14 @@ def test_the_import_connects_with_this_file(stores, name):
     stores.run(FILES[name])
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 @pytest.mark.needs("librdkafka")
 def test_a_newer_librdkafka_connects_with_the_same_files(stores):
     for lines in FILES.values():
         stores.run(lines, LD_PRELOAD=f"{HOME}/librdkafka/lib/librdkafka.so.1")
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("name", JAVA_FILES)
+@pytest.mark.parametrize("name", one_in("upgrades", "jks", JAVA_FILES))
 def test_java_connects_with_this_file_too(stores, name):
     java = installed(["java", "-XX:TieredStopAtLevel=1", "-cp", f"{HOME}/kafka/libs/*"])
     tool = ["org.apache.kafka.tools.TopicCommand", "--list", "--command-config=client"]
@@ -155,9 +155,8 @@ def test_java_connects_with_this_file_too(stores, name):
     subprocess.run(command, check=True, timeout=5 * PATIENCE_S, **stores.prepare(JAVA_FILES[name]))
 
 
-@pytest.mark.release
 @pytest.mark.needs("kafka")
-@pytest.mark.parametrize("kind", ["JKS", "PKCS12"])
+@pytest.mark.parametrize("kind", one_in("upgrades", "JKS", ["JKS", "PKCS12"]))
 def test_a_copy_of_the_trust_store_of_java_with_one_more_authority_works(stores, kind):
     many = Path(shutil.which("keytool")).resolve().parents[1] / "lib/security/cacerts"
     tool = f"keytool -noprompt -keystore many.{kind} -storetype {kind} -storepass {PASSWORD}"
@@ -168,7 +167,7 @@ def test_a_copy_of_the_trust_store_of_java_with_one_more_authority_works(stores,
     stores.run(f"{TRUST}many.{kind}{UNLOCK}")
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 @pytest.mark.needs("kafka")
 def test_of_several_keys_the_first_is_used_with_a_note(stores):
     tool = f"keytool -genkeypair -keyalg EC -dname CN=second -storepass {PASSWORD}"
@@ -229,7 +228,7 @@ def test_the_printed_command_converts_a_trust_store(stores, form):
     stores.follow_advice(f"{TRUST}{path}")
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 @pytest.mark.needs("kafka")
 @pytest.mark.parametrize(("kind", "key_password"), [("JKS", "s3cret-of-the-key"), ("JCEKS", PASSWORD)])
 def test_the_printed_command_converts_a_key_store(stores, kind, key_password):
@@ -241,7 +240,7 @@ def test_the_printed_command_converts_a_key_store(stores, kind, key_password):
     stores.follow_advice(f"{KEYS}far.{kind}\nssl.key.password={key_password}", typed)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 @pytest.mark.needs("kafka")
 def test_the_printed_command_converts_rc2_for_an_openssl_without_it(stores, tmp_path):
     stores.follow_advice(f"{KEYS}far-rc2.p12", f"{PASSWORD}\n" * 3, OPENSSL_MODULES=str(tmp_path))

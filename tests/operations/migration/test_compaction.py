@@ -9,7 +9,7 @@ from tests.support.deployment import deployment
 from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.build("asan"), pytest.mark.release]
+pytestmark = [pytest.mark.build("asan"), pytest.mark.release("upgrades")]
 
 
 @pytest.fixture

@@ -15,6 +15,7 @@ from tests.operations.migration import sample_topics as samples
 from tests.operations.migration.sample_topics import alter, fill, numbered, own_config, write
 from tests.support import kwire
 from tests.support.deployment import deployment
+from tests.support.gated import one_in
 from tests.support.migration import PATIENCE_S, Move, Side, lines_with
 from tests.support.peers import HOME, need
 from tests.support.sdk import Client
@@ -91,22 +92,20 @@ def test_every_kind_of_topic_arrives_from_kafka(all_kinds, target, request):
     assert_all_arrives(all_kinds(request.getfixturevalue(target)))
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("kind", ["0.11", "0.12", "cluster"])
+@pytest.mark.parametrize("kind", one_in("upgrades", "0.11", ["0.11", "0.12", "cluster"]))
 def test_every_kind_of_topic_arrives_through_one_gateway(all_kinds, kind):
     with deployment(kind, **BRIDGE) as one:
         assert_all_arrives(all_kinds(Side(one.bootstrap)))
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("source", ["embedded", "gateways"])
+@pytest.mark.parametrize("source", one_in("upgrades", "embedded", ["embedded", "gateways"]))
 def test_every_kind_of_topic_goes_back_to_kafka(kafka, source, request, tmp_path):
     move = Move(request.getfixturevalue(source), kafka, tmp_path)
     samples.fill_all(move, samples.ON_LOG if source == "embedded" else samples.ON_BRIDGE)
     assert_all_arrives(move)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_every_kind_of_topic_arrives_with_a_new_librdkafka(move):
     need("librdkafka")
     library = os.path.realpath(f"{HOME}/librdkafka/lib/librdkafka.so.1")
@@ -194,7 +193,7 @@ def test_records_with_the_time_0_or_none_arrive_and_are_counted(kafka, target, r
     move.run("--verify")
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_record_that_is_larger_than_kafkas_segments_arrives_after_the_advice(kafka, embedded, tmp_path):
     move = Move(embedded, kafka, tmp_path)
     topic = move.name("large")
@@ -208,7 +207,7 @@ def test_a_record_that_is_larger_than_kafkas_segments_arrives_after_the_advice(k
     assert move.assert_equal() == (1, 0)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_more_topics_and_partitions_arrive_than_one_request_or_reader_takes(move):
     retentions = {move.name(f"topic-{number}"): samples.YEAR_MS + number for number in range(110)}
     for number, (topic, retention_ms) in enumerate(retentions.items()):
@@ -225,8 +224,7 @@ def test_more_topics_and_partitions_arrive_than_one_request_or_reader_takes(move
         assert (own["retention.ms"], own["message.timestamp.type"]) == (str(retention_ms), "LogAppendTime")
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("way", ["to our server", "to Kafka"])
+@pytest.mark.parametrize("way", one_in("upgrades", "to our server", ["to our server", "to Kafka"]))
 def test_retention_deletes_nothing_while_compaction_is_put_aside(kafka, embedded, way, tmp_path):
     move = Move(*((kafka, embedded) if way == "to our server" else (embedded, kafka)), tmp_path)
     topic = move.name("old")

@@ -8,6 +8,7 @@ import threading
 import pytest
 
 from tests.operations.migration.sample_topics import ends, fill, noise, numbered, write
+from tests.support.gated import one_in
 from tests.support.migration import PATIENCE_S, Report
 from tests.support.wait import wait_until
 
@@ -52,7 +53,7 @@ def test_all_that_the_source_has_at_the_signal_arrives(whole, relay_to):
     assert code == 0 and summary.startswith("Copied 3011 records"), summary
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_follow_fails_if_producers_still_write_during_its_last_run(whole, relay_to):
     fill(whole.source, "orders", numbered(10))
     relay_to(whole, "target").on("Produce", lambda _: write(whole.source, "orders", numbered(1)))
@@ -76,8 +77,7 @@ def test_the_status_counts_a_stopped_partition_and_its_lag(whole):
     assert code == 1 and summary.endswith("Stopped: 1 partition of 1 topic. The lag is at least 5000."), summary
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("end", ["thaw", "timeout", "second signal"])
+@pytest.mark.parametrize("end", one_in("upgrades", "thaw", ["thaw", "timeout", "second signal"]))
 def test_the_lag_is_unknown_while_the_target_is_frozen(move_to, end):
     move, target = move_to("embedded")
     fill(move.source, "orders", numbered(10))
@@ -102,7 +102,7 @@ def test_the_lag_is_unknown_while_the_target_is_frozen(move_to, end):
     assert (code, summary.startswith("Copied 15 records")) == ((0, True) if end == "thaw" else (1, False)), summary
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_signal_during_the_first_run_ends_it_unfinished(whole, relay_to):
     fill(whole.source, "orders", numbered(10))
     is_held, may_pass = hold(relay_to(whole, "source"), "Fetch")
@@ -121,7 +121,7 @@ def test_a_signal_during_the_first_run_ends_it_unfinished(whole, relay_to):
     assert whole.assert_equal() == (10, 0)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_follow_prints_one_object_of_json_at_its_end(whole):
     whole.source.create("orders")
     with whole.start("--follow", "--json", stderr=subprocess.PIPE) as process:
@@ -136,7 +136,7 @@ def test_follow_prints_one_object_of_json_at_its_end(whole):
     assert (process.returncode, report["verdict"], report["records_copied"]) == (0, "copied", 2)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_follow_fails_if_no_topic_has_matched(whole):
     fill(whole.source, "orders", numbered(10))
     with whole.following("--topics=order") as process:

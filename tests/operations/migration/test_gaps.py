@@ -5,6 +5,7 @@ import re
 import pytest
 
 from tests.operations.migration.sample_topics import HOUR_MS, fill, keys_of, noise, now_ms, numbered, trim, unread, write
+from tests.support.gated import one_in
 from tests.support.migration import lines_with
 
 pytestmark = pytest.mark.build("asan")
@@ -59,7 +60,7 @@ def test_a_gap_that_a_group_needs_stops_its_partition_until_it_is_accepted(move_
     assert_one_accepted_gap(move, "metrics")
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_an_acceptance_covers_neither_other_topics_nor_later_gaps(whole):
     open_gap(whole, {"app": 10, "app-x-repartition": 10})
     report = whole.report("--accept-gaps=app", code=1)
@@ -76,21 +77,21 @@ def test_an_acceptance_covers_neither_other_topics_nor_later_gaps(whole):
     assert "--accept-gaps=app" in whole.run(code=1)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_dry_run_accepts_no_gap(whole):
     open_gap(whole, {"metrics": 10})
     whole.run("--dry-run", "--accept-gaps=metrics")
     assert "--accept-gaps=metrics" in whole.run(code=1)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_an_excluded_group_needs_no_gap(whole):
     open_gap(whole, {"metrics": 10})
     whole.run("--exclude-groups=alerts")
     assert len(keys_of(whole.target, "metrics")) == 19
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_gap_is_not_passed_while_the_position_of_a_group_is_unknown(whole, relay_to):
     open_gap(whole, {"metrics": 10})
     relay = relay_to(whole, "source")
@@ -101,7 +102,7 @@ def test_a_gap_is_not_passed_while_the_position_of_a_group_is_unknown(whole, rel
     assert "--accept-gaps=metrics" in whole.run(code=1)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_the_first_copy_goes_on_when_the_source_deletes_records_ahead_of_it(whole, relay_to):
     fill(whole.source, "metrics", noise(1000, 10_000))
     whole.source.commit("alerts", ("metrics", 0, 990))
@@ -113,14 +114,14 @@ def test_the_first_copy_goes_on_when_the_source_deletes_records_ahead_of_it(whol
     assert "Equal" in whole.run("--verify")
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_repeated_acceptances_add_up(whole):
     open_gap(whole, {"a": 10, "b": 10})
     whole.run("--accept-gaps=a", "--accept-gaps=b")
     assert "except for 2 accepted" in whole.report("--verify")["summary"]
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_gap_in_a_compacted_topic_must_be_accepted_although_no_group_needs_it(whole):
     fill(whole.source, "table", numbered(3), config={"cleanup.policy": "compact,delete"})
     whole.run()
@@ -135,7 +136,7 @@ def test_a_gap_in_a_compacted_topic_must_be_accepted_although_no_group_needs_it(
 # ---- on the target ----
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 @pytest.mark.parametrize("position", [2, 10], ids=["unread", "read"])
 def test_records_that_the_target_has_deleted_early_can_be_accepted(whole, position):
     fill(whole.source, "orders", numbered(10))
@@ -153,8 +154,7 @@ def test_records_that_the_target_has_deleted_early_can_be_accepted(whole, positi
         assert "--accept-gaps=orders" in whole.run(mode, code=1)
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("mode", ["--verify", "--verify-new"])
+@pytest.mark.parametrize("mode", one_in("upgrades", "--verify", ["--verify", "--verify-new"]))
 def test_expired_records_may_be_missing_on_the_target_unless_a_group_needs_them(whole, mode):
     """The recent records keep the retention of both sides from deleting the segment."""
     records = numbered(10, timestamp=now_ms() - 3 * HOUR_MS) + numbered(5, first=10)
@@ -172,7 +172,7 @@ def test_expired_records_may_be_missing_on_the_target_unless_a_group_needs_them(
     assert "Not equal" in whole.run(mode, code=1)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 @pytest.mark.parametrize(("kind", "code"), [("embedded", 1), ("0.12", 0)])
 def test_an_unread_record_that_has_expired_is_a_difference_except_in_iggy(move_to, kind, code):
     """Iggy counts the age from the time of the copy."""

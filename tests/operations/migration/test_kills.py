@@ -17,6 +17,7 @@ from tests import TESTS
 from tests.support import effort
 from tests.support.deployment import deployment
 from tests.support.faults import Faults
+from tests.support.gated import one_in
 from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.server import crash
 from tests.support.wait import wait_until
@@ -107,7 +108,7 @@ def await_commits(move, process, count):
 
 def storm(move, seed, kills, records, restarts):
     """Each round lets the source grow, and kills the import some time after one of its commits. restarts:
-    functions of which one runs beside the import in every fourth round."""
+    functions that run in turn beside the import, one in every fourth round."""
     draws = random.Random(seed)
     load = Load(move, draws)
     killed = rounds = 0
@@ -120,7 +121,7 @@ def storm(move, seed, kills, records, restarts):
             await_commits(move, process, draws.randint(0, 6))
             time.sleep(draws.uniform(0, 0.02))
             if rounds % 4 == 0:
-                draws.choice(restarts)()
+                restarts[(rounds // 4 - 1) % len(restarts)]()
                 await_commits(move, process, draws.randint(0, 6))
             process.kill()
             output = process.communicate()[0]
@@ -137,9 +138,8 @@ def test_killed_imports_and_a_crashed_target_end_equal(kafka, tmp_path):
         storm(Move(kafka, Side(server.bootstrap), tmp_path), 1, 5, 3000, [lambda: crash(server)])
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("target", ["embedded", "gateways"])
-def test_100_killed_imports_and_crashes_of_both_sides_end_equal(target, tmp_path):
+@pytest.mark.parametrize(("target", "kills"), one_in("upgrades", ("gateways", 8), [("gateways", 8), ("gateways", 100), ("embedded", 100)]))
+def test_killed_imports_and_crashes_of_both_sides_end_equal(target, kills, tmp_path):
     seed = effort.seed()
     print("--seed", seed)
 
@@ -159,7 +159,7 @@ def test_100_killed_imports_and_crashes_of_both_sides_end_equal(target, tmp_path
         servers = ours.brokers
         restarts = [crash_kafka] + [functools.partial(crash, servers[n % len(servers)]) for n in range(3)]
         move = Move(Side(broker.bootstrap), Side(ours.bootstrap), tmp_path)
-        storm(move, seed, 100, 2500, restarts)
+        storm(move, seed, kills, 2500, restarts)
 
 
 # ---- single faults ----
@@ -221,7 +221,7 @@ def test_a_foreign_record_during_follow_stops_the_partition(own):
         assert process.wait(PATIENCE_S) == 1
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_follow_outlasts_an_outage_that_is_longer_than_its_timeout(own):
     move, server, topic = own
     with move.following("--timeout=20") as process:

@@ -25,6 +25,7 @@ from tests.operations.migration.test_refusals import assert_one_error, errors, k
 from tests.support.authority import Authority, files_of, openssl
 from tests.support.builds import binary
 from tests.support.deployment import deployment
+from tests.support.gated import one_in
 from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.peers import HOME, need
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, free_ports
@@ -208,9 +209,8 @@ def test_both_sides_take_this_login(servers, forms, tmp_path, form):
     assert move.assert_equal() == (2, 1)
 
 
-@pytest.mark.release
 @pytest.mark.parametrize("side", ["source", "target"])
-@pytest.mark.parametrize("form", WITHOUT_SCRAM)
+@pytest.mark.parametrize("form", one_in("upgrades", "java-plain-tls", WITHOUT_SCRAM))
 def test_apache_kafka_takes_this_login(servers, guarded_kafka, forms, tmp_path, form, side):
     move = GuardedMove(servers | {side: guarded_kafka}, tmp_path, forms[form])
     move.run()
@@ -218,9 +218,8 @@ def test_apache_kafka_takes_this_login(servers, guarded_kafka, forms, tmp_path, 
     assert move.assert_equal() == (2, 1)
 
 
-@pytest.mark.release
 @pytest.mark.parametrize("side", ["source", "target"])
-@pytest.mark.parametrize("form", WITH_SCRAM)
+@pytest.mark.parametrize("form", one_in("upgrades", "scram-tls", WITH_SCRAM))
 def test_scram_on_apache_kafka_needs_the_newer_library(servers, guarded_kafka, forms, tmp_path, form, side):
     move = GuardedMove(servers | {side: guarded_kafka}, tmp_path, forms[form])
     output = move.run(code=1)
@@ -254,8 +253,7 @@ def test_a_wrong_password_ends_the_command(servers, forms, tmp_path, side, form,
     try_wrong_password(GuardedMove(servers, tmp_path, forms[form]), side, forms[form], *options)
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("side", ["source", "target"])
+@pytest.mark.parametrize("side", one_in("upgrades", "source", ["source", "target"]))
 def test_a_wrong_password_on_apache_kafka_ends_the_command(servers, guarded_kafka, forms, tmp_path, side):
     try_wrong_password(GuardedMove(servers | {side: guarded_kafka}, tmp_path, forms["plain"]), side, forms["plain"])
 
@@ -290,8 +288,7 @@ def test_a_certificate_for_another_host_is_refused_unless_the_check_is_off(serve
         assert "Copied 2 records" in move.run(f"--to={server.bootstrap}")
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("protocol", PROTOCOLS[1:])
+@pytest.mark.parametrize("protocol", one_in("upgrades", "SASL_PLAINTEXT", PROTOCOLS[1:]))
 def test_a_missing_login_names_the_option(servers, forms, tmp_path, protocol):
     move = GuardedMove(servers, tmp_path, forms["plain"])
     move.options = move.logins["source"]
@@ -369,8 +366,7 @@ def test_a_missing_permission_is_an_error_that_granting_it_mends(servers, forms,
     try_without(GuardedMove(servers, tmp_path, forms["java-pem"]), side, right)
 
 
-@pytest.mark.release
-@pytest.mark.parametrize(("side", "right"), EACH_RIGHT)
+@pytest.mark.parametrize(("side", "right"), one_in("upgrades", ("source", "TOPIC READ"), EACH_RIGHT))
 def test_apache_kafka_needs_each_of_the_permissions(servers, guarded_kafka, forms, tmp_path, side, right):
     try_without(GuardedMove(servers | {side: guarded_kafka}, tmp_path, forms["java-pem"]), side, right)
 

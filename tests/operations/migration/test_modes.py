@@ -94,7 +94,7 @@ def test_verify_finds_a_position_that_has_changed_on_the_target(move):
     assert f"group {group} is at offset 4" in look(move, "--verify", code=1)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_position_that_the_source_no_longer_has_is_named_and_stays(move):
     topic, gone, shrunk = move.name("orders"), move.name("gone"), move.name("shrunk")
     fill(move.source, topic, numbered(10, 2), 2)
@@ -160,7 +160,7 @@ def test_verify_accepts_what_the_source_has_deleted_but_not_what_the_target_lack
     assert "offset 12 of the target (12 on the source) is missing there" in move.run("--verify", code=1)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_verify_accepts_and_counts_what_the_targets_retention_has_deleted(move_back):
     move = move_back
     topic = move.name("old")
@@ -172,7 +172,7 @@ def test_verify_accepts_and_counts_what_the_targets_retention_has_deleted(move_b
     assert "retention has deleted 20 records that the source still has" in move.run("--verify")
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_verify_accepts_what_the_sources_retention_has_deleted(move):
     topic = move.name("old")
     fill(move.source, topic, numbered(20, timestamp=1000), config={"retention.ms": "-1"})
@@ -183,7 +183,7 @@ def test_verify_accepts_what_the_sources_retention_has_deleted(move):
     assert "Equal" in move.run("--verify") and len(move.target.read(topic)[0]) == 20
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_verify_fails_while_a_group_needs_records_that_the_targets_retention_has_deleted(move_back):
     move = move_back
     topic, group = move.name("old"), move.name("slow")
@@ -217,7 +217,7 @@ def test_verify_accepts_the_compaction_of_either_side(move, first):
         move.run("--verify")
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_verify_finds_the_last_record_of_a_key_missing_in_a_compacted_topic(move):
     topic = move.name("table")
     fill(move.source, topic, numbered(10), config={"cleanup.policy": "compact,delete", "retention.ms": "-1"})
@@ -227,7 +227,7 @@ def test_verify_finds_the_last_record_of_a_key_missing_in_a_compacted_topic(move
     assert "offset 0 of the target (0 on the source) is the last of its key" in move.run("--verify", code=1)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_verify_finds_one_difference_among_more_records_than_it_holds_at_once(move):
     topic = move.name("many")
     records = numbered(500_000, 2, timestamp=samples.now_ms())
@@ -264,7 +264,7 @@ def test_a_dry_run_shows_topics_groups_and_all_that_does_not_carry_over(move):
     assert "users, their passwords and quotas do not carry over" in output
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_dry_run_names_acls_and_replicas_if_the_source_has_them(embedded, tmp_path):
     login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN"}
     login |= {"sasl.username": ROOT_USER, "sasl.password": ROOT_PASSWORD}
@@ -287,7 +287,7 @@ def test_a_dry_run_names_acls_and_replicas_if_the_source_has_them(embedded, tmp_
     assert sorted(named.split(", ")) == ["User:ann", "User:bob"]
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_dry_run_after_a_copy_shows_only_what_is_new(move):
     topic = move.name("orders")
     fill(move.source, topic, numbered(10, 2), 2)

@@ -9,6 +9,7 @@ import pytest
 from confluent_kafka.admin import NewTopic
 
 from tests.operations.migration.sample_topics import ends, fill, noise, numbered
+from tests.support.gated import one_in
 from tests.support.kafka_cluster import KafkaCluster
 from tests.support.kafka_relay import KafkaRelay
 from tests.support.migration import PATIENCE_S, Side, lines_with
@@ -74,8 +75,7 @@ def test_a_group_arrives_although_its_coordinator_moves(whole, relay_to, side, a
     assert not errors and has_orders(whole)
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("side", ["source", "target"])
+@pytest.mark.parametrize("side", one_in("upgrades", "source", ["source", "target"]))
 def test_a_group_whose_coordinator_stays_away_is_unknown(whole, relay_to, side):
     fill_orders(whole.source)
     whole.source.commit("billing", ("orders", 0, 7))
@@ -146,7 +146,7 @@ def test_a_partition_without_a_leader_is_copied_after_the_rest_when_it_has_one(w
     assert process.returncode == 0 and whole.assert_equal() == (16, 1), output
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_topic_that_is_deleted_during_the_copy_holds_up_nothing(whole, relay_to):
     fill_orders(whole.source)
     fill(whole.source, "scratch", noise(2000, 10_000))
@@ -173,7 +173,7 @@ def closed_port():
         yield held.getsockname()[1]
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_leader_that_cannot_be_reached_holds_up_only_its_partitions(whole, relay_to, closed_port):
     for topic in "orders", "scratch":
         fill(whole.source, topic, numbered(10))
@@ -190,7 +190,7 @@ def test_a_leader_that_cannot_be_reached_holds_up_only_its_partitions(whole, rel
     assert whole.target.read("orders") == whole.source.read("orders")
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_coordinator_that_is_named_and_then_missing_does_not_hang_the_import(whole, relay_to, closed_port):
     fill_orders(whole.source)
     whole.source.commit("billing", ("orders", 0, 7))
@@ -206,10 +206,10 @@ def test_a_coordinator_that_is_named_and_then_missing_does_not_hang_the_import(w
 # ---- brokers of Kafka ----
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("lost", ["partition", "groups"])
+@pytest.mark.parametrize("lost", one_in("upgrades", "partition", ["partition", "groups"]))
 def test_what_only_a_stopped_broker_has_is_unknown_until_it_is_back(whole, tmp_path, lost):
-    settings = {"offsets.topic.replication.factor": 1 if lost == "groups" else 2}
+    # No broker is killed here, and with a short session a slow one leaves the cluster too early.
+    settings = {"offsets.topic.replication.factor": 1 if lost == "groups" else 2, "broker.session.timeout.ms": 30_000}
     with KafkaCluster(tmp_path, count=2, settings=settings) as kafka:
         whole.source = Side(kafka.bootstrap)
         whole.source.create("orders")
@@ -293,7 +293,7 @@ class LateRelay(KafkaRelay):
             gateway.recv(1)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_batch_that_lands_seconds_after_its_connection_has_ended_is_stored_once(move_to):
     move, target = move_to("0.11")
     fill_orders(move.source)

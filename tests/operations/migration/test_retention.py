@@ -4,6 +4,7 @@ import pytest
 
 from tests.operations.migration.sample_topics import YEAR_MS, alter, fill, noise, numbered, trim, write, write_logs
 from tests.operations.migration.target_disk import MIB, await_retention, storage_of, stored_bytes
+from tests.support.gated import one_in
 from tests.support.migration import PATIENCE_S, lines_with
 
 pytestmark = pytest.mark.build("asan")
@@ -58,8 +59,7 @@ def test_the_limit_is_raised_before_the_records_arrive(move_to, relay_to, kind):
     assert lines_with(output, "note: ", "logs", "retention.bytes"), output
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("kind", ["embedded", "0.12"])
+@pytest.mark.parametrize("kind", one_in("upgrades", "0.12", ["embedded", "0.12"]))
 def test_the_limit_grows_with_later_runs_and_outlasts_other_changes(move_to, kind):
     move, target = move_to(kind)
     move.source.create("logs", 3, {"retention.bytes": str(3 * MIB)})
@@ -74,7 +74,7 @@ def test_the_limit_grows_with_later_runs_and_outlasts_other_changes(move_to, kin
         assert 3 * MIB + 1 < stored_bytes(target) <= limit_of(move.target)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_limit_that_the_source_gets_after_the_copy_is_raised_too(move_to):
     move, target = move_to("embedded")
     limit_bytes = fill_logs(move.source, 60_000, {"retention.bytes": "-1"})
@@ -86,7 +86,7 @@ def test_a_limit_that_the_source_gets_after_the_copy_is_raised_too(move_to):
     assert limit_bytes < stored_bytes(target) <= limit_of(move.target)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 @pytest.mark.parametrize("is_killed", [False, True], ids=["ended", "killed"])
 def test_settings_that_were_put_aside_come_back_with_the_raised_limit(move_to, is_killed):
     move, target = move_to("embedded")
@@ -100,8 +100,7 @@ def test_settings_that_were_put_aside_come_back_with_the_raised_limit(move_to, i
     assert stored_bytes(target) <= limit_of(move.target)
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("mode", ["--verify", "--verify-new"])
+@pytest.mark.parametrize("mode", one_in("upgrades", "--verify", ["--verify", "--verify-new"]))
 def test_a_check_fails_while_the_next_pass_of_retention_would_delete_records(whole, mode):
     limit_bytes = fill_logs(whole.source, 180_000)
     whole.run()
@@ -132,7 +131,7 @@ def test_the_limit_in_iggy_covers_older_records_in_the_same_segment(move_to, kin
     assert move.target.read("logs")[0][0][0] <= 890
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_check_fails_until_a_retention_that_the_source_has_raised_is_copied(whole):
     fill(whole.source, "logs", numbered(10), config={"retention.ms": "99999999"})
     whole.run()
@@ -162,7 +161,7 @@ def test_a_larger_retention_on_the_target_stays_and_an_overwritten_setting_is_na
     assert lines_with(output, "note: ", "shorter", "retention.ms", "88888888"), output
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_retention_that_the_import_has_set_follows_the_source_downwards(whole):
     fill(whole.source, "logs", numbered(10), config={"retention.bytes": "900000000", "retention.ms": "-1"})
     whole.run()
@@ -173,7 +172,7 @@ def test_a_retention_that_the_import_has_set_follows_the_source_downwards(whole)
     assert smaller.items() <= whole.target.config("logs").items()
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_shorter_retention_that_the_operator_sets_after_the_copy_is_listed_as_accepted(whole):
     fill(whole.source, "logs", numbered(10))
     whole.run()

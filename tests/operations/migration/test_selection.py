@@ -35,7 +35,7 @@ def test_topics_of_platforms_are_named_and_left_out(whole):
     assert report["verdict"] == "equal" and report.names("excluded") >= OF_PLATFORMS
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_topic_of_a_platform_is_copied_on_request(whole):
     fill(whole.source, "__amazon_msk_canary", numbered(2))
     whole.run("--topics=__amazon.*")
@@ -57,7 +57,7 @@ def test_excluded_names_match_as_a_whole_and_are_listed(whole):
     assert summary == "Equal: the records of 1 topic, and the positions of 1 group. Excluded: 2 topics, 1 group."
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_an_exclusion_holds_only_for_its_command(whole):
     for topic in ("orders", "logs"):
         fill(whole.source, topic, numbered(3))
@@ -69,7 +69,7 @@ def test_an_exclusion_holds_only_for_its_command(whole):
     assert whole.assert_equal() == (6, 2)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_stopped_topic_can_be_excluded_as_advised(whole):
     for topic in ("orders", "tried"):
         fill(whole.source, topic, numbered(3))
@@ -92,7 +92,7 @@ def test_a_pattern_that_matches_none_of_the_groups_is_an_error(whole):
         assert lines_with(output, "error: ", "--groups") and "Equal" not in output, output
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_pattern_needs_no_match_if_no_group_reads_the_selected_topics(whole):
     for topic in ("orders", "logs"):
         fill(whole.source, topic, numbered(3))
@@ -102,7 +102,7 @@ def test_a_pattern_needs_no_match_if_no_group_reads_the_selected_topics(whole):
     assert whole.report("--verify", "--topics=orders", "--groups=shop")["verdict"] == "equal"
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_the_empty_pattern_selects_no_group_without_an_error(whole):
     fill(whole.source, "orders", numbered(3))
     whole.source.commit("shop", ("orders", 0, 1))
@@ -110,7 +110,7 @@ def test_the_empty_pattern_selects_no_group_without_an_error(whole):
     assert not whole.target.groups()
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_repeated_exclusions_add_up(whole):
     for name in ("ab", "a", "b"):
         fill(whole.source, name, numbered(3))

@@ -52,7 +52,7 @@ def test_a_time_that_iggy_cannot_store_stops_its_partition_until_it_is_replaced(
     assert lines_with(output, "accepted: topic orders, partition 0: ", "time") and "Equal" not in output, output
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_later_runs_go_on_behind_a_replaced_time_and_still_list_it(move_to):
     move, _ = move_to("0.12")
     fill(move.source, "orders", numbered(3) + numbered(1, timestamp=NANOSECONDS), config=ANY_TIME)
@@ -64,7 +64,7 @@ def test_later_runs_go_on_behind_a_replaced_time_and_still_list_it(move_to):
     assert move.report("--verify-new")["verdict"] == "accepted"
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 @pytest.mark.parametrize("options", [[], ["--replace-times=orders"]], ids=["plain", "allowed to replace"])
 def test_the_embedded_log_keeps_a_time_in_nanoseconds(whole, options):
     fill_with_odd_time(whole.source, "orders", 7, NANOSECONDS)
@@ -89,7 +89,7 @@ def test_an_application_can_still_write_times_in_the_future_after_the_switch(fro
         assert move.target.config(topic)[AFTER_MAX] == ANY_TIME[AFTER_MAX]
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 @pytest.mark.parametrize("key", ["max.message.bytes", "message.timestamp.before.max.ms"])
 def test_a_limit_that_is_stricter_on_the_target_is_named(move_to, key):
     move, _ = move_to("embedded", TOPIC_DEFAULTS=f"{key}=500000")

@@ -38,7 +38,7 @@ def test_json_has_a_row_for_each_topic_partition_and_group(whole):
         assert copy.row(*place)["state"] == check.row(*place)["state"] == "copied"
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_the_lag_is_the_sum_of_behind_and_stopped_partitions(copied):
     write(copied.source, "orders", numbered(7, 2))
     copied.source.commit("shop", ("orders", 0, 5))
@@ -54,7 +54,7 @@ def test_the_lag_is_the_sum_of_behind_and_stopped_partitions(copied):
     assert "the target ends at offset 11" in report.row("partition", "orders", 1)["reason"]
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 @pytest.mark.parametrize(("mode", "code"), [([], 0), (["--verify"], 1), (["--verify-new"], 1)], ids=["copy", "all", "new"])
 def test_records_that_arrive_during_a_run_count_as_behind(copied, relay_to, mode, code):
     if not mode:
@@ -65,7 +65,7 @@ def test_records_that_arrive_during_a_run_count_as_behind(copied, relay_to, mode
     assert report["lag"] > 0 and report.row("partition", "orders", 0)["state"] == "behind"
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 @pytest.mark.parametrize(("mode", "words"), [([], "Not finished: "), (["--verify"], "Not verified: ")], ids=["copy", "verify"])
 def test_a_side_that_is_away_makes_the_verdict_unknown(copied, relay_to, mode, words):
     relay_to(copied, "target").cut(silent=False)
@@ -104,7 +104,7 @@ def test_a_change_on_the_target_is_a_difference(copied, change, mode):
     assert output.splitlines()[-1].startswith("Not equal: 1 difference."), output
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_group_that_only_the_target_has_is_listed_as_accepted(copied):
     copied.target.commit("trial", ("orders", 0, 10))
 

@@ -4,6 +4,7 @@ import pytest
 
 from tests.operations.migration import sample_topics as samples
 from tests.operations.migration.sample_topics import fill, keys_of, numbered, seal, trim, write
+from tests.support.gated import one_in
 from tests.support.migration import PATIENCE_S, lines_with
 from tests.support.wait import wait_until
 
@@ -57,7 +58,7 @@ def test_a_check_beside_the_applications_leaves_only_new_records_for_the_last_on
     assert compared(move) == 7 + 2 * OVERLAP
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_plain_verify_neither_uses_nor_records_what_was_compared(copied):
     modes = ["--verify", "--verify-new", "--verify", "--verify-new"]
     assert [compared(copied, mode) for mode in modes] == [100, 100, 100, OVERLAP]
@@ -66,7 +67,7 @@ def test_plain_verify_neither_uses_nor_records_what_was_compared(copied):
     assert "offset 50 of the target" in copied.run("--verify", code=1)
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_compared_records_are_not_fetched_again(whole, relay_to):
     fill(whole.source, "orders", samples.noise(2000, 10_000))
     whole.run()
@@ -82,14 +83,14 @@ def test_compared_records_are_not_fetched_again(whole, relay_to):
     assert 0 < sum(sizes) < 10_000_000  # both sides together have 40 MB, in batches of up to 1 MB
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_difference_is_found_again_by_the_next_check(copied):
     recreate(copied.target, with_another_value(50))
     for _ in range(2):
         assert lines_with(copied.run("--verify-new", code=1), "offset 50 of the target", "another value")
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_target_that_was_trimmed_after_the_check_is_noticed(checked):
     trim(checked.target, "orders", 0, 1)
     for _ in range(2):
@@ -99,24 +100,22 @@ def test_a_target_that_was_trimmed_after_the_check_is_noticed(checked):
     assert compared(checked) == OVERLAP
 
 
-@pytest.mark.release
 @pytest.mark.parametrize("side", ["source", "target"])
-@pytest.mark.parametrize("count", [0, 50, 100, 150])
+@pytest.mark.parametrize("count", one_in("upgrades", 100, [0, 50, 100, 150]))
 def test_a_topic_that_was_recreated_after_the_check_is_noticed(checked, side, count):
     recreate(getattr(checked, side), numbered(count, value="other"))
     for _ in range(2):
         assert checked.report("--verify-new", code=1)["summary"].startswith("Not equal: ")
 
 
-@pytest.mark.release
-@pytest.mark.parametrize("kept_count", [0, 60])
+@pytest.mark.parametrize("kept_count", one_in("upgrades", 60, [0, 60]))
 def test_records_that_were_copied_again_are_compared_again(checked, kept_count):
     recreate(checked.target, RECORDS[:kept_count])
     checked.run()
     assert compared(checked) >= 100 - kept_count
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_tombstone_that_was_lost_after_the_check_is_noticed(whole):
     fill(whole.source, "table", numbered(3), config=samples.EAGER_COMPACTION | {"delete.retention.ms": "1"})
     whole.run()

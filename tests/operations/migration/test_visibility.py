@@ -11,6 +11,7 @@ from confluent_kafka.admin import AclBindingFilter
 from tests.operations.migration.secured import WholeMove, filled, losing_requests, secured_kafka, secured_server
 from tests.operations.migration.test_acls import current_library
 from tests.operations.migration.test_refusals import assert_one_error, errors
+from tests.support.gated import one_in
 from tests.support.server import ROOT_USER
 
 pytestmark = pytest.mark.build("asan")
@@ -30,6 +31,8 @@ SOURCES = {
 
 def sources(*kinds):
     cases = [pytest.param(kind, marks=[pytest.mark.release] if "kafka" in kind else []) for kind in kinds]
+    if all("kafka" in kind for kind in kinds):
+        cases = one_in("upgrades", "open-kafka", kinds)
     return pytest.mark.parametrize("copied", cases, indirect=True)
 
 
@@ -193,7 +196,7 @@ def test_a_group_behind_acls_that_cannot_be_listed_prevents_equal(copied):
     copied.source.admin.delete_consumer_groups(["audit"])["audit"].result()
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_a_probe_that_times_out_does_not_hold_up_the_records(tmp_path):
     with secured_server() as source, secured_server() as target, losing_requests(source, DESCRIBE_ACLS) as address:
         output = WholeMove(filled(source), target, tmp_path).run(f"--from={address}", "--timeout=10", code=1)
@@ -203,7 +206,7 @@ def test_a_probe_that_times_out_does_not_hold_up_the_records(tmp_path):
         assert target.read("orders") == source.read("orders")
 
 
-@pytest.mark.release
+@pytest.mark.release("upgrades")
 def test_follow_copies_a_hidden_topic_once_it_is_granted(tmp_path):
     with secured_server() as source, secured_server() as target:
         move, denial = WholeMove(filled(source), target, tmp_path), "deny * all topic pay.eu"

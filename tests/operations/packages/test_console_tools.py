@@ -185,7 +185,7 @@ def test_the_consumer_waits_for_a_topic_that_nobody_creates(deploy, tools):
 
 
 @both
-@pytest.mark.release("operations")
+@pytest.mark.release("packages")
 def test_the_timeout_counts_neither_earlier_records_nor_a_slow_reader(tools):
     tools.write([(None, b"x" * 999)] * 1000)
     consumer = tools.start("consumer", "--from-beginning --timeout-ms 10000")

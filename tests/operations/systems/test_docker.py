@@ -13,7 +13,7 @@ from tests.operations.systems.image import build_image
 from tests.support.manual import commands_under, recipe
 from tests.support.peers import HOME
 
-pytestmark = [pytest.mark.release("systems"), pytest.mark.root, pytest.mark.needs("testcontainers", "junit")]
+pytestmark = [pytest.mark.release("systems"), pytest.mark.ungated("virtual machine"), pytest.mark.root, pytest.mark.needs("testcontainers", "junit")]
 
 NAME = "iggy-gateway-kafka"
 MIB = 1 << 20

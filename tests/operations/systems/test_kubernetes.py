@@ -8,14 +8,16 @@ import pytest
 from tests import ROOT
 from tests.operations.packages.chart_values import EMBEDDED, FORMS, IGGY
 from tests.operations.systems.control_plane import control_plane
+from tests.support.gated import one_in
 from tests.support.manual import commands_under, recipe
 from tests.support.network import Network
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.release("systems"), pytest.mark.root, pytest.mark.build(None)]
+pytestmark = [pytest.mark.release("packages"), pytest.mark.root, pytest.mark.build(None)]
 
 PAGE = "docs/KUBERNETES.md"
 CHART = "contrib/helm/iggy-gateway-kafka"
+RELEASES = ["505e5669", "eb1382ec", "bc2fb807"]  # those with a chart, the newest last
 
 
 @pytest.fixture(scope="module")
@@ -117,7 +119,7 @@ def test_the_usual_values_reach_pods_and_services(cluster):
 
 @pytest.mark.parametrize("values", [EMBEDDED, IGGY | {"external": {"domain": "kafka.example", "insecure": True}}], ids=["embedded", "iggy"])
 @pytest.mark.parametrize("option", ["--reuse-values", "--reset-values"])
-@pytest.mark.parametrize("release", ["505e5669", "eb1382ec", "bc2fb807"])
+@pytest.mark.parametrize("release", one_in("packages", RELEASES[-1], RELEASES))
 def test_an_upgrade_of_the_released_chart_makes_only_the_known_changes_and_can_be_rolled_back(cluster, values, option, release):
     def state(*additions):
         """Without these variables, volumes and mounts, which the pod must have."""
@@ -147,7 +149,7 @@ def test_an_upgrade_of_the_released_chart_makes_only_the_known_changes_and_can_b
     assert template_of(cluster)["spec"]["securityContext"] == context | {"runAsUser": 1234}
 
 
-@pytest.mark.parametrize("release", ["8c11f9c", "505e5669", "eb1382ec", "bc2fb807"])
+@pytest.mark.parametrize("release", one_in("packages", RELEASES[-1], ["8c11f9c", *RELEASES]))
 def test_the_manifests_apply_over_those_of_a_release(cluster, release):
     cluster.run(f"git -C '{ROOT}' show {release}:contrib/kubernetes.yaml | kubectl apply -f -")
     pods_of(cluster, 3)

@@ -4,19 +4,20 @@ import json
 import re
 import subprocess
 import urllib.parse
+from pathlib import Path
 
 import pytest
 from confluent_kafka import Consumer, TopicPartition
 
 from tests import ROOT
-from tests.support.authority import files_of
+from tests.support.authority import Authority, files_of
 from tests.support.network import on
 from tests.support.peers import need_packages
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, crash, page
 from tests.support.tokens import SigningKey, key_set, oauth_settings
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.release("systems"), pytest.mark.root]
+pytestmark = [pytest.mark.release("packages"), pytest.mark.root]
 
 JOB = "iggy-gateway-kafka"
 RULES = ROOT / "contrib/alerts.yaml"
@@ -81,12 +82,15 @@ def use(server):
     consumer.close()
 
 
-def test_each_query_of_the_alerts_and_the_dashboard_has_its_series(network, prometheus, deploy, authority, tmp_path):
+def test_each_query_of_the_alerts_and_the_dashboard_has_its_series(network, prometheus, deploy, tmp_path):
+    authority, client_ca = Authority(tmp_path, "lasting", days=30), tmp_path / "client-ca.pem"
+    client_ca.write_bytes(Path(authority.ca).read_bytes() + authority.revocations())
     (tmp_path / "keys.json").write_bytes(key_set(SigningKey(tmp_path, "key").jwk()))
+
     log = deploy("embedded", host=network.host("log"), iggy=True, **HTTP)
     gateway = deploy("0.12", gateways=1, network=network, **HTTP)[1]
     secured = deploy("embedded", host=network.host("secured"), iggy=True,
-                     **HTTP | files_of(authority.issue(days=30)) | oauth_settings(tmp_path / "keys.json"))
+                     **HTTP | files_of(authority.issue(days=30), str(client_ca)) | oauth_settings(tmp_path / "keys.json"))
 
     # A rate needs a sample from before the load.
     servers = {"log": log, "gateway": gateway}

@@ -13,7 +13,7 @@ from tests.support import releases
 from tests.support.manual import commands_under
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.release("systems"), pytest.mark.root]
+pytestmark = [pytest.mark.release("systems"), pytest.mark.ungated("virtual machine"), pytest.mark.root]
 
 NAME = "iggy-gateway-kafka"
 CONFIG, DATA = f"/etc/{NAME}/config.toml", f"/var/lib/{NAME}"

@@ -8,11 +8,12 @@ import pytest
 from tests.operations.migration.faults.history import run_history
 from tests.operations.migration.faults.target import Target
 from tests.support import effort
+from tests.support.gated import one_in
 from tests.support.kafka_cluster import KafkaCluster
 
 SEEDS = range(effort.seed(1), effort.seed(1) + int(os.environ.get("HISTORIES", "3")))
 
-pytestmark = [pytest.mark.alone, pytest.mark.parametrize("seed", SEEDS)]
+pytestmark = pytest.mark.alone
 
 
 @pytest.fixture(scope="module")
@@ -36,12 +37,13 @@ def move(brokers, kind, folder, seed, counts):
         run_history(brokers, target, folder, seed, counts)
 
 
-@pytest.mark.release
+@pytest.mark.parametrize("seed", one_in("upgrades", SEEDS[0], SEEDS))
 @pytest.mark.needs("standin")
 def test_equal_holds_while_both_sides_restart(brokers, tmp_path, seed, counts):
     move(brokers, "0.11" if seed % 2 else "cluster", tmp_path, seed, counts)
 
 
+@pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.apache
 @pytest.mark.real_iggy
 def test_equal_holds_in_front_of_apaches_server(brokers, tmp_path, seed, counts):
