@@ -183,11 +183,12 @@ def reader(tmp_path):
 
 
 @pytest.fixture
-def old_cluster(document, tmp_path):
+def old_cluster(document, tmp_path, monkeypatch):
     """The port of an Apache Kafka broker, for a document that names one."""
     if "127.0.0.1:9092" not in "".join(content for _, language, content in blocks(document) if language == "sh"):
         yield "9092"
         return
+    monkeypatch.setenv("KHEAP", "-Xmx512m -XX:TieredStopAtLevel=1")
     with deployment("kafka", tmp_path / "kafka") as kafka:
         yield kafka.bootstrap.split(":")[1]
 

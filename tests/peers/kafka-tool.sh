@@ -25,5 +25,7 @@ case $1 in
     *) echo "no such tool: $1" >&2; exit 2 ;;
 esac
 shift
-exec java ${KHEAP:--Xmx512m} ${KAFKA_OPTS:-} -XX:+UseSerialGC -Xshare:auto -XX:TieredStopAtLevel="${JTIER:-1}" -Dkll="${KLL:-OFF}" \
+archive=$PEERS_HOME/jvm/$libs.jsa shared=()
+[ ! -e "$archive" ] || shared=(-XX:SharedArchiveFile="$archive" -Xlog:disable)
+exec java "${shared[@]}" ${KHEAP:--Xmx512m} ${KAFKA_OPTS:-} -XX:+UseSerialGC -Xshare:auto -XX:TieredStopAtLevel="${JTIER:-1}" -Dkll="${KLL:-OFF}" \
     -Dlog4j2.configurationFile="$PEERS/kafka/log4j2.properties" -cp "$PEERS_HOME/$libs/libs/*" "$class" "$@"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # setup.sh [PART...]   install the Kafka broker and the client programs that the tests use (default: all parts)
 #
-# PART = kafka java junit python nodejs librdkafka node oidc go rust c bench iggy_python iggy_rust standin steady old_confluent old_python. The default
+# PART = kafka jvm java junit python nodejs librdkafka node oidc go rust c bench iggy_python iggy_rust standin steady old_confluent old_python. The default
 # leaves out those that few tests need: suites node_confluent helm kubernetes
 # testcontainers spring actionlint. Everything goes to $PEERS_HOME (default
 # ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. tools/setup installs
@@ -11,7 +11,7 @@
 set -u -o pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 H=$PEERS_HOME
-ALL="node oidc iggy_rust standin rust go kafka java junit steady iggy_python old_confluent old_python c bench librdkafka nodejs python" # the longest ones start first
+ALL="node oidc iggy_rust standin rust go kafka jvm java junit steady iggy_python old_confluent old_python c bench librdkafka nodejs python" # the longest ones start first
 BY_NAME="suites node_confluent helm kubernetes testcontainers spring actionlint"
 case ${1:-} in -h | --help) usage ;; esac
 
@@ -54,6 +54,20 @@ do_kafka() { # the jar files of the broker with its command line tools, of the c
     done
     # Connect looks for connectors in a folder of their own.
     mkdir "$H/connect/plugins" && cp "$H"/connect/libs/connect-file-*.jar "$H/connect/plugins/"
+}
+
+do_jvm() { # an archive for class data sharing, with the client library and the classes that the start of a tool loads
+    local list=$H/jvm/classes classes="$H/kafka/libs/*"
+    rm -rf "$H/jvm" && mkdir "$H/jvm" || return 1
+
+    # The tool fails at the invalid address, before it opens a connection.
+    KAFKA_OPTS=-XX:DumpLoadedClassList=$list.tool "$PEERS/kafka-tool.sh" kafka-console-consumer \
+        --bootstrap-server no-port --topic none
+    jar tf "$H"/kafka/libs/kafka-clients-*.jar | sed -n '/shaded\|JsonConverter/d; s/\.class$//p' |
+        grep -vxFf <(cut -d' ' -f1 "$list.tool") | cat "$list.tool" - > "$list" || return 1
+
+    java -Xshare:dump -XX:+UseSerialGC -XX:SharedClassListFile="$list" -XX:SharedArchiveFile="$H/jvm/new.jsa" \
+        -cp "$classes" && mv "$H/jvm/new.jsa" "$H/jvm/kafka.jsa"
 }
 
 do_java() { # one program against the three client libraries, and the applications on Kafka Streams
@@ -239,7 +253,7 @@ do_suites() { # what ../clients/suites runs: librdkafka's own tests, and those o
 
 needs() { # PART: the parts that must be there first
     case $1 in
-        java | junit | spring) echo kafka ;;
+        jvm | java | junit | spring) echo kafka ;;
         testcontainers) echo kafka python ;;
         standin) echo iggy_rust ;;
         steady) echo kafka go ;;
@@ -256,7 +270,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         kafka) echo "$poms" ;;
         java) echo "$poms" clients/matrix/java clients/streams/WordCount.java ;;
         python) echo requirements.txt ;;
-        junit | nodejs | helm | kubernetes | actionlint | old_confluent | old_python) echo /dev/null ;;
+        jvm | junit | nodejs | helm | kubernetes | actionlint | old_confluent | old_python) echo /dev/null ;;
         node) echo clients/matrix/js/package.json clients/matrix/js/package-lock.json ;;
         librdkafka | node_confluent) echo clients/matrix/js-confluent ;;
         oidc) echo peers/oidc/package{,-lock}.json ;;
@@ -276,6 +290,7 @@ stamp() { # PART: its inputs and how it is installed, and the same of the parts 
     find $(inputs "$1") -type f -not -path '*/target/*' | LC_ALL=C sort | xargs sha256sum
     declare -f "do_$1"
     case $1 in python | iggy_python | old_confluent) echo "$PYTHON_IDENTITY" ;; esac # a venv works only with the Python that made it
+    [ "$1" != jvm ] || stat -Lc %Y "$(command -v java)" "$H/kafka/libs" 2>&1 # an archive fits only these very files
     for need in $(needs "$1"); do [ "$need" = python ] || stamp "$need"; done
 }
 

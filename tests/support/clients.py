@@ -2,6 +2,7 @@
 
 from tests import TESTS
 from tests.support.driver import Driver
+from tests.support.java import kafka_classes
 from tests.support.peers import HOME, need
 
 MATRIX = TESTS / "clients/matrix"
@@ -12,7 +13,9 @@ NODE = f"{HOME}/nodejs/bin/node"
 def java(version):
     log4j = f"-Dlog4j2.configurationFile={TESTS}/peers/kafka/log4j2.properties"
     options = ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dkll=OFF", log4j]
-    return ["java", *options, "-cp", f"{HOME}/java/{version}:{HOME}/{version}/libs/*", "ClientDriver"]
+    driver = f"{HOME}/java/{version}"
+    classes = kafka_classes(driver) if version == "kafka" else ["-cp", f"{driver}:{HOME}/{version}/libs/*"]
+    return ["java", *options, *classes, "ClientDriver"]
 
 
 # Slowest first: the total time is what counts.

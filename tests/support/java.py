@@ -11,6 +11,13 @@ from tests.support.wait import wait_until
 OPTIONS = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"]
 
 
+def kafka_classes(*folders):
+    """The options for a class path with Kafka's libraries and these folders, for a command that goes to installed().
+    The archive fits only if the libraries come first. The JVM's warnings about it would go to standard output."""
+    path = ":".join([f"{HOME}/kafka/libs/*", *map(str, folders)])
+    return [f"-XX:SharedArchiveFile={HOME}/jvm/kafka.jsa", "-Xlog:disable", "-cp", path]
+
+
 class Java:
     """A process. `output()` is what it printed; what it logged (warnings and errors) stands in the file NAME.log beside."""
 

@@ -29,6 +29,7 @@ PARTS = {
     "iggy-py-": "iggy_python",
     "java/": "java",
     "js/": "node",
+    "jvm/": "jvm",
     "kafka-python-": "old_python",
     "kafka": "kafka",
     "kubernetes/": "kubernetes",

@@ -8,13 +8,13 @@ from pathlib import Path
 
 from tests import TESTS
 from tests.support.application import Application, time_of_day
-from tests.support.java import OPTIONS
+from tests.support.java import OPTIONS, kafka_classes
 from tests.support.peers import HOME, installed
 
 LOG4J = ["-Dkll=INFO", f"-Dlog4j2.configurationFile={TESTS}/peers/kafka/log4j2.properties"]
 PYTHON_CLIENT = f"{TESTS}/clients/steady/librdkafka.py"
 LIBRARIES = {
-    "java": ["java", *OPTIONS, *LOG4J, "-cp", f"{HOME}/steady:{HOME}/kafka/libs/*", "Steady"],
+    "java": ["java", *OPTIONS, *LOG4J, *kafka_classes(f"{HOME}/steady"), "Steady"],
     "librdkafka": [f"{HOME}/py/bin/python", PYTHON_CLIENT],
     "franz-go": [f"{HOME}/bin/steady-franz"],
 }

@@ -6,8 +6,8 @@ import subprocess
 from pathlib import Path
 
 from tests.support.application import Application
-from tests.support.java import OPTIONS
-from tests.support.peers import HOME, installed
+from tests.support.java import OPTIONS, kafka_classes
+from tests.support.peers import installed
 from tests.support.steady import LOG4J
 
 KEYS = 64  # records without a key would stay with one partition
@@ -30,7 +30,7 @@ class Verifiable(Application):
         self._start("VerifiableProducer", topic, options, self._note_producer)
 
     def _start(self, tool, name, options, note):
-        command = ["java", *OPTIONS, *LOG4J, "-cp", f"{HOME}/kafka/libs/*", f"org.apache.kafka.tools.{tool}"]
+        command = ["java", *OPTIONS, *LOG4J, *kafka_classes(), f"org.apache.kafka.tools.{tool}"]
         command += ["--bootstrap-server", self.bootstrap, "--topic", self.topic, *map(str, options)]
         with (self.folder / f"{name}.log").open("wb") as log:
             process = subprocess.Popen(installed(command), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)

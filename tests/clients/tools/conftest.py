@@ -8,7 +8,7 @@ import pytest
 
 from tests import TESTS
 from tests.support.driver import Driver
-from tests.support.java import OPTIONS
+from tests.support.java import OPTIONS, kafka_classes
 from tests.support.peers import HOME
 
 HERE = pathlib.Path(__file__).parent
@@ -23,5 +23,5 @@ def jvm(tmp_path_factory):
     subprocess.run(["javac", *quick, "-proc:none", *path, "-d", folder, *sources], check=True)
 
     silent = ["-Dkll=OFF", f"-Dlog4j2.configurationFile={TESTS}/peers/kafka/log4j2.properties"]
-    with contextlib.closing(Driver(["java", *OPTIONS, *silent, *path, "Tools"], folder / "log")) as driver:
+    with contextlib.closing(Driver(["java", *OPTIONS, *silent, *kafka_classes(folder), "Tools"], folder / "log")) as driver:
         yield driver

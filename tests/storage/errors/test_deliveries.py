@@ -18,7 +18,7 @@ from tests.storage.durability.load import PATIENCE_S
 from tests.storage.errors.disks import take_space
 from tests.storage.errors.steered import COMPACTED, one
 from tests.support.asks import LATEST, offset_at
-from tests.support.java import OPTIONS
+from tests.support.java import OPTIONS, kafka_classes
 from tests.support.kwire import Conn
 from tests.support.metrics import metrics
 from tests.support.peers import HOME, installed
@@ -99,7 +99,7 @@ class Sender:
 def classes(tmp_path_factory):
     folder = tmp_path_factory.mktemp("classes")
     subprocess.run(["javac", "-proc:none", "-d", folder, "-cp", f"{HOME}/kafka/libs/*", HERE / "Sender.java"], check=True)
-    return f"{folder}:{HOME}/kafka/libs/*"
+    return kafka_classes(folder)
 
 
 @pytest.fixture(params=["java", "librdkafka"])
@@ -121,7 +121,7 @@ def connect(request, start, cleanup, classes, tmp_path):
             server.store(topic, one(b"of another producer", b"other"), partition)
 
         command = {
-            "java": ["java", *OPTIONS, *LOG4J, "-cp", classes, "Sender", *java],
+            "java": ["java", *OPTIONS, *LOG4J, *classes, "Sender", *java],
             "librdkafka": [sys.executable, HERE / "sender.py", "enable.idempotence=true", *librdkafka],
         }[request.param]
         log = cleanup.enter_context((tmp_path / "sender.log").open("w"))
