@@ -17,10 +17,10 @@ def port_of(address):
     return int(address.rpartition(":")[2])
 
 
-def _shut(*sockets):
+def _shut(*sockets, how=socket.SHUT_RDWR):
     for one in sockets:
         with contextlib.suppress(OSError):
-            one.shutdown(socket.SHUT_RDWR)
+            one.shutdown(how)
 
 
 def _pieces(source):
@@ -66,6 +66,10 @@ class Relay:
     replies: yields the bytes for the client from the target's socket. requests: the other direction.
     address: where it listens, instead of a free port."""
 
+    # How the client's socket is shut down after the last reply. With both directions, the client's next request
+    # causes a reset, which destroys the replies that it has not read.
+    client_shutdown = socket.SHUT_RDWR
+
     def __init__(self, targets, replies=_pieces, requests=_pieces, address="127.0.0.1:0"):
         self.ports, self.replies, self.requests = [port_of(target) for target in targets], replies, requests
         ip = address.rpartition(":")[0]
@@ -98,20 +102,21 @@ class Relay:
         self.sockets.update((client, target))
         if not self.refuses:
             requests, replies = self._streams(client, target)
-            back = threading.Thread(target=self._pump, args=(replies, client), daemon=True)
+            back = threading.Thread(target=self._pump, args=(replies, client, self.client_shutdown), daemon=True)
             back.start()
             self._pump(requests, target)
             back.join()
+            _shut(client)
         self.sockets.difference_update((client, target))
 
-    def _pump(self, pieces, sink):
+    def _pump(self, pieces, sink, how=socket.SHUT_RDWR):
         with contextlib.suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             for piece in pieces:
                 self.flows.wait()
                 sink.sendall(piece)
         self.flows.wait()
-        _shut(sink)
+        _shut(sink, how=how)
 
     def cut(self, silent=True):
         """silent: bytes are held, and arrive after mend(). Otherwise old and new connections are closed."""

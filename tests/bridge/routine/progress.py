@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import socket
 import struct
 import threading
 import time
@@ -54,6 +55,8 @@ class Progress:
 
 class ClientRelay(KafkaRelay):
     """Counts each batch of a producer, and each fetch of an offset unless the consumer waits at the end."""
+
+    client_shutdown = socket.SHUT_WR  # as a broker that stops (B-50)
 
     def __init__(self, broker, progress, **options):
         self.progress = progress
