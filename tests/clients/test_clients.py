@@ -1,7 +1,8 @@
 """All clients see what was recorded on Apache Kafka (matrix/), and their own test suites pass (suites/).
 
 On the bridge, ./test --all leaves out how members share partitions: the same code does that on every
-backend, and groups/ tries it on the bridge too. It also leaves out the wrappers of librdkafka."""
+backend, and groups/ tries it on the bridge too. It also leaves out the wrappers of librdkafka.
+With protocol 0.11 it has only MAIN_CLIENTS, and the gate packages has all."""
 
 import subprocess
 import sys
@@ -9,9 +10,11 @@ import sys
 import pytest
 
 from tests.support import effort
+from tests.support.gated import one_in
 
 CURRENT = pytest.mark.needs("java", "node", "go", "rust", "c")
 OLD = pytest.mark.needs("java", "old_confluent", "old_python")
+MAIN_CLIENTS = r"^(java-4\.4|confluent-kafka-python|franz-go|kcat)$"
 
 pytestmark = pytest.mark.slow
 
@@ -30,13 +33,16 @@ def run(module, *arguments):
     ],
 )
 def test_clients(server):
-    assert run("matrix.compare", "--on", server, *(["--no-wrappers"] if effort.tier() == "all" else [])) == 0
+    fewer = [MAIN_CLIENTS] if server == "bridge-0.11" else ["--no-wrappers"]
+    assert run("matrix.compare", "--on", server, *(fewer if effort.tier() == "all" else [])) == 0
 
 
 @CURRENT
 @pytest.mark.needs("node_confluent")
-@pytest.mark.release
-@pytest.mark.parametrize("server", ["embedded", "bridge-0.11", "bridge-0.12", "bridge-cluster", "gateways-cluster"])
+@pytest.mark.parametrize(
+    "server",
+    one_in("packages", "bridge-0.11", ["embedded", "bridge-0.11", "bridge-0.12", "bridge-cluster", "gateways-cluster"]),
+)
 def test_every_scenario(server):
     assert run("matrix.compare", "--on", server, "--all") == 0
 
@@ -53,8 +59,7 @@ def test_old(server):
     assert run("matrix.compare", "--on", server, "--old", "--all") == 0
 
 
-@pytest.mark.release
 @pytest.mark.needs("suites", "kafka")
-@pytest.mark.parametrize("suite", ["kgo", "librdkafka", "librdkafka-admin"])
+@pytest.mark.parametrize("suite", one_in("packages", "librdkafka-admin", ["kgo", "librdkafka", "librdkafka-admin"]))
 def test_suite(suite):
     assert run("suites.run", suite) == 0

@@ -9,6 +9,7 @@ import pytest
 
 from tests import TESTS
 from tests.support.builds import binary
+from tests.support.gated import in_packages_for, one_in
 
 pytestmark = pytest.mark.slow
 
@@ -31,7 +32,15 @@ def finds_nothing(*options):
     return output
 
 
-@pytest.mark.parametrize("seeds", ["1-12", pytest.param("13-24", marks=SHIPPED)])
+@pytest.mark.parametrize(
+    "seeds",
+    [
+        "1-6",
+        pytest.param("7-12", marks=pytest.mark.release(builds=["asan"])),
+        pytest.param("13-18", marks=SHIPPED),
+        pytest.param("19-24", marks=pytest.mark.release),
+    ],
+)
 def test_fixed_seeds_find_nothing(seeds):
     finds_nothing("--seeds", seeds)
 
@@ -49,17 +58,22 @@ def test_fixed_seeds_find_nothing_in_repair():
     finds_nothing("--repair", "--seeds", REPAIR_SEEDS)
 
 
-@pytest.mark.release
-@pytest.mark.parametrize(
-    ("script", "finding"),
-    [
-        ('"$program" "$@" | grep -v lost:; status=$PIPESTATUS; rm -f "$data"/repair-*/report.txt', "are lost"),
-        ('for word; do [[ $word == --from=* ]] || words+=("$word"); done; "$program" "${words[@]}"; status=$?', "not restored"),
-        ('"$program" "$@"; status=$?; touch "$data/offsets.log"', "changes a sound directory"),
-    ],
-    ids=["hides its loss", "ignores the backup", "always writes"],
-)
-def test_a_wrong_repair_is_found(tmp_path, script, finding):
+WRONG_REPAIRS = {  # the script, and the finding
+    "hides its loss": (
+        '"$program" "$@" | grep -v lost:; status=$PIPESTATUS; rm -f "$data"/repair-*/report.txt',
+        "are lost",
+    ),
+    "ignores the backup": (
+        'for word; do [[ $word == --from=* ]] || words+=("$word"); done; "$program" "${words[@]}"; status=$?',
+        "not restored",
+    ),
+    "always writes": ('"$program" "$@"; status=$?; touch "$data/offsets.log"', "changes a sound directory"),
+}
+
+
+@pytest.mark.parametrize("fault", one_in("upgrades", "hides its loss", WRONG_REPAIRS))
+def test_a_wrong_repair_is_found(tmp_path, fault):
+    script, finding = WRONG_REPAIRS[fault]
     program = tmp_path / "server"
     others = f"program='{binary()}'; [[ $1 == repair ]] || exec \"$program\" \"$@\""
     program.write_text(f"#!/bin/bash\n{others}\nlast=${{!#}}; data=${{last#--data-dir=}}\n{script}\nexit $status\n")
@@ -69,20 +83,19 @@ def test_a_wrong_repair_is_found(tmp_path, script, finding):
     assert status == 1 and re.search(f"FINDING.*{finding}", output), output[-500:]
 
 
-@pytest.mark.long(8)
-def test_random_seeds_find_nothing_in_repair(seconds):
-    finds_nothing("--repair", "--seconds", seconds, "--all")
+@pytest.mark.parametrize(
+    "options",
+    [
+        pytest.param([], id="simulated", marks=pytest.mark.long(20)),
+        pytest.param(["--repair"], id="in-repair", marks=pytest.mark.long(8)),
+        *(pytest.param(["--volume", one], id=one, marks=pytest.mark.long(4)) for one in ("ext4", "xfs")),
+        pytest.param(["--volume", "ext4"], id="ext4-briefly", marks=in_packages_for(30)),
+    ],
+)
+def test_random_seeds_find_nothing(options, seconds):
+    if "--volume" in options:
+        subprocess.run([f"{TESTS}/../tools/setup", "file-systems"], check=False)
 
-
-@pytest.mark.long(20)
-def test_random_seeds_find_nothing(seconds):
-    finds_nothing("--seconds", seconds, "--all")
-
-
-@pytest.mark.long(4)
-@pytest.mark.parametrize("volume", ["ext4", "xfs"])
-def test_random_seeds_find_nothing_on_a_real_file_system(volume, seconds):
-    subprocess.run([f"{TESTS}/../tools/setup", "file-systems"], check=False)
-    for line in finds_nothing("--seconds", seconds, "--all", "--volume", volume).splitlines():
+    for line in finds_nothing("--seconds", seconds, "--all", *options).splitlines():
         if "the simulated volume is used" in line:
             warnings.warn(line, stacklevel=1)

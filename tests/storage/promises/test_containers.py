@@ -13,12 +13,21 @@ def recorded(suffix):
     return [pytest.param(json.loads(path.read_bytes()), id=path.stem) for path in sorted(RELEASES.glob(f"*.{suffix}"))]
 
 
+def first_recorded(suffix):
+    """Without the cases that an earlier file has too, with the same result."""
+    seen = []
+    for release in recorded(suffix):
+        if cases := [case for case in release.values[0] if case not in seen]:
+            yield pytest.param(cases, id=release.id)
+        seen += cases
+
+
 def admitted(clients):
     return {(client, seen.partition(", ")[2]) for client, seen in clients.items()}
 
 
 @pytest.mark.root
-@pytest.mark.parametrize("cases", recorded("compose"))
+@pytest.mark.parametrize("cases", list(first_recorded("compose")))
 def test_an_override_has_its_released_effect_and_opens_no_listener_further(cases, network, authority):
     containers = Containers(ROOT, None, network, authority)
     for case in cases:
