@@ -357,7 +357,8 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
                 flow(clients, f"after {dict(counts)}")
 
         go_on()
-        check_first_reads(servers, len(names))
+        if not program:  # with protocol 0.11, release 0.6.0 reads them all
+            check_first_reads(servers, len(names))
         for event, _ in zip(deck(chance, events), range(count), strict=False):
             timeline.begin(event.__name__, clients)
             counts[event.__name__] += 1
