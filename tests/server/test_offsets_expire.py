@@ -11,6 +11,7 @@ from confluent_kafka.admin import AdminClient
 
 from tests.support.deployment import deployment
 from tests.support.fast_clock import fast_clock
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.main
 
@@ -121,7 +122,9 @@ def test_offsets_expire_when_their_group_has_no_members(server):
     for group, seconds in lasted.items():
         assert seconds > RETENTION_S - 0.1, f"{group} lasted {seconds:.1f} s"
     assert all(time.monotonic() - groups.committed_at[group] > RETENTION_S for group in stay)
-    assert groups.listed() == {"alive", "alive-too", "moved"}
+
+    # A group is deleted just after its offsets. After 10 minutes of the server, any empty group would be.
+    wait_until(lambda: groups.listed() == {"alive", "alive-too", "moved"}, seconds=5 * 60 / SPEED)
     for group in ends:
         server.wait_for_line(f'"deleted expired offsets of an inactive group" group="{group}"')
     for group in list(groups.members):
