@@ -44,13 +44,14 @@ class Failure(Exception):
 class Trial:
     """The server under test, and the seeded source of all that is random."""
 
-    def __init__(self, server, seed):
+    def __init__(self, server, seed, needs_sanitizer=True):
         self.server, self.random, self.over = server, random.Random(seed), False
         with open(binary(), "rb") as file:
             content = file.read()
         self.rss_max = max((most for name, most in RSS_BYTES_MAX.items() if name.encode() in content), default=0)
-        if not self.rss_max:
+        if needs_sanitizer and not self.rss_max:
             raise Failure(f"{binary()} has no sanitizer")
+        self.rss_max = self.rss_max or min(RSS_BYTES_MAX.values())
 
     @property
     def bootstrap(self):

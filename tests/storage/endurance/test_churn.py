@@ -52,6 +52,6 @@ def test_topics_that_come_and_go_while_everybody_uses_them(build, seconds):
     with deployment("embedded", iggy=True, **SETTINGS | {"LOG_LEVEL": "info", "GROUP_INITIAL_REBALANCE_DELAY_MS": 50}) as server:
         Client(server).ask("create_stream", name(STREAM))
         for seed in range(SEED, SEED + ROUNDS):
-            churn(Trial(server, seed), seed, seconds / ROUNDS, succeeded)
+            churn(Trial(server, seed, needs_sanitizer=build != "release"), seed, seconds / ROUNDS, succeeded)
             server.start(seconds=60)
     print(dict(succeeded))
