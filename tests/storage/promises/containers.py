@@ -86,6 +86,7 @@ OVERRIDES = {
         {"BIND_ADDR": "[::]:{port}"},
         {"IDLE_TIMEOUT_SECS": "-1"},
     ],
+    "0.7.0": [{}, TLS, SASL, MTLS | SASL],
 }
 
 
