@@ -24,7 +24,8 @@ PACKAGES_OF_ALL = ("browser", "cppcheck", "format", "groff", "lint-c", "lint-she
 TIMEOUT_SECONDS = {"release": 7200, "apache": 2400, "idle": 7200}  # of one test; otherwise as in pytest.ini
 PART_ALIASES = {"services": "systems"}  # the name of this part selects its whole group
 LEFT_TO_ALL = """\
-Left to ./test --all: the clients of other languages, Apache Kafka, clusters, most disk faults, the browser,
+Left to ./test --all: the long unit tests, most tests of settings, permissions and metrics, the stub backend,
+the clients of other languages, Apache Kafka, clusters, most disk faults, the browser,
 the release build, the thread sanitizer, the fuzzers' corpus, promtool, the linters and the type checker."""
 
 
