@@ -30,18 +30,24 @@ HISTORIES = {
     "backend_iggy": ("table_histories", {"TABLE_HISTORIES": "200"}),
 }
 
-pytestmark = pytest.mark.build(None)
+LONGER = pytest.mark.release("histories", builds=[None])
+CASES = [
+    *(pytest.param(one, "", {}, id=one, marks=pytest.mark.main) for one in MODULES),
+    *(pytest.param(one, "", EXHAUSTIVE, id=f"exhaustive-{one}", marks=LONGER) for one in SAMPLED),
+    *(pytest.param(one, *HISTORIES[one], id=f"histories-{one}", marks=LONGER) for one in HISTORIES),
+]
+
+pytestmark = [pytest.mark.build(None), pytest.mark.spread]
 
 
 @pytest.fixture(autouse=True)
-def full_quarantine(monkeypatch):
-    """The address sanitizer's default finds more than the small one that servers get."""
-    monkeypatch.delenv("ASAN_OPTIONS")
-
-
-def ctest(folder, module):
-    options = ["--output-on-failure", "--no-tests=error", "-R", rf"^unit\.{module}$"]
-    return subprocess.call(["ctest", "--test-dir", folder, *options])
+def depth(monkeypatch):
+    """./test leaves out each TEST_COSTLY, and keeps the small quarantine that servers get. The other tiers use
+    the address sanitizer's default, which finds more."""
+    is_brief = effort.tier() == "main"
+    monkeypatch.setenv("TESTS_BRIEF", str(int(is_brief)))
+    if not is_brief:
+        monkeypatch.delenv("ASAN_OPTIONS")
 
 
 def run_unit_tests(capfd, command, variables=None):
@@ -57,12 +63,11 @@ def run_unit_tests(capfd, command, variables=None):
     pytest.fail("\n".join([f"exit code {code}", *causes]), pytrace=False)
 
 
-@pytest.mark.main
 @pytest.mark.slow
 @pytest.mark.build("asan")
-@pytest.mark.parametrize("module", MODULES)
-def test_unit(module):
-    assert ctest(built("dev"), module) == 0
+@pytest.mark.parametrize(("module", "name", "variables"), CASES)
+def test_unit(module, name, variables, capfd):
+    run_unit_tests(capfd, [built("dev") / f"{module}_tests", name], variables)
 
 
 @pytest.mark.main
@@ -82,30 +87,20 @@ def test_tsan(module, capfd):
 
 
 @pytest.mark.release("clang")
+@pytest.mark.ungated("another compiler")
 @pytest.mark.parametrize("module", MODULES)
 def test_clang(module, capfd):
     run_unit_tests(capfd, [built("clang", f"{module}_tests") / f"{module}_tests"])
 
 
 @pytest.mark.release("clang")
+@pytest.mark.ungated("another compiler")
 def test_clang_compiles_the_server_and_the_fuzzers():
     assert subprocess.call([built("clang", PROGRAM, *FUZZERS) / PROGRAM, "--version"]) == 0
 
 
-@pytest.mark.release("histories")
-@pytest.mark.parametrize("module", HISTORIES)
-def test_histories(module, capfd):
-    name, count = HISTORIES[module]
-    run_unit_tests(capfd, [built("dev") / f"{module}_tests", name], count)
-
-
-@pytest.mark.release("histories")
-@pytest.mark.parametrize("module", SAMPLED)
-def test_exhaustive(module, capfd):
-    run_unit_tests(capfd, [built("dev") / f"{module}_tests"], EXHAUSTIVE)
-
-
 @pytest.mark.release("arm64")
+@pytest.mark.ungated("another compiler")
 def test_arm64():
     need_packages("arm64")
-    assert ctest(built("arm64"), ".*") == 0
+    assert subprocess.call(["ctest", "--test-dir", built("arm64"), "--output-on-failure", "--no-tests=error"]) == 0

@@ -165,7 +165,7 @@ static void check_one_epoch_is_named(int32_t *highest) {
     }
 }
 
-TEST(no_gateway_names_an_older_view_after_another_has_named_a_new_one) { /* D4-12 */
+TEST_COSTLY(no_gateway_names_an_older_view_after_another_has_named_a_new_one) { /* D4-12 */
     for (int32_t i = 0; i < 40; i++) {
         begin_cluster((uint64_t)i, 3);
         sim_run(3000);
@@ -509,7 +509,7 @@ static enum status write_one(enum slot_action action, struct str group, int32_t 
     return st ? st : sim.last_status;
 }
 
-TEST(a_full_table_refuses_only_growth_and_fits_into_the_retained_log) {
+TEST_COSTLY(a_full_table_refuses_only_growth_and_fits_into_the_retained_log) {
     const int32_t large = (4 << 20) - 200;
     sim_begin(1);
     sim.settings = cluster_defaults();

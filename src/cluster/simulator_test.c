@@ -119,7 +119,7 @@ static void run_history(uint64_t seed) {
     sim_end();
 }
 
-TEST(random_histories_keep_every_acknowledged_write) {
+TEST_COSTLY(random_histories_keep_every_acknowledged_write) {
     uint64_t first = test_number("CLUSTER_SEED", 1),
              count = test_number("CLUSTER_HISTORIES", test_count(10, 40));
     int64_t acks = 0;

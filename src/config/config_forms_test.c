@@ -37,7 +37,7 @@ static bool mentions(const char *part) {
     return false;
 }
 
-TEST(every_default_can_have_quotes_blanks_and_line_ends_unless_it_is_strict) {
+TEST_COSTLY(every_default_can_have_quotes_blanks_and_line_ends_unless_it_is_strict) {
     static const char *const around[][3] = {
         {"", "\r", "line end"},      {"", "\n", "line end"},
         {" ", "\t", "blank"},        {"\"", "\"", "quotes"},

@@ -207,7 +207,7 @@ TEST(a_static_member_that_comes_back_with_a_pattern_that_is_not_valid_leaves_its
     rig_end(&r);
 }
 
-TEST(the_topics_of_a_pattern_are_asked_for_once_however_many_members_have_it) {
+TEST_COSTLY(the_topics_of_a_pattern_are_asked_for_once_however_many_members_have_it) {
     struct rig r;
     char id[16];
     begin(&r);

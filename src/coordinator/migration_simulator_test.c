@@ -466,7 +466,7 @@ static void history(uint64_t seed) {
     coordinator_free(sim.rig.c);
 }
 
-TEST(random_histories_of_groups_that_change_their_protocol_keep_their_promises) {
+TEST_COSTLY(random_histories_of_groups_that_change_their_protocol_keep_their_promises) {
     uint64_t first = test_number("GROUP_SEED", 1);
     uint64_t many = getenv("GROUP_SEED") ? 1 : test_number("GROUP_HISTORIES", HISTORIES);
     for (uint64_t i = 0; i < many; i++)

@@ -119,7 +119,7 @@ static void join_with_long_reason(struct rig *r, struct group_join *join, const 
     coordinator_join(r->c, join, r->now);
 }
 
-TEST(ten_thousand_joins_of_one_rebalance_are_one_event) {
+TEST_COSTLY(ten_thousand_joins_of_one_rebalance_are_one_event) {
     static struct group_join joins[10000];
     struct rig r;
     begin(&r);
@@ -133,7 +133,7 @@ TEST(ten_thousand_joins_of_one_rebalance_are_one_event) {
     rig_end(&r);
 }
 
-TEST(the_oldest_rebalances_of_many_groups_are_evicted) {
+TEST_COSTLY(the_oldest_rebalances_of_many_groups_are_evicted) {
     struct rig r;
     begin(&r);
 

@@ -699,7 +699,7 @@ static int64_t history(uint64_t seed) {
     return sim.steps;
 }
 
-TEST(random_histories_of_classic_groups_keep_their_promises) {
+TEST_COSTLY(random_histories_of_classic_groups_keep_their_promises) {
     uint64_t first = test_number("GROUP_SEED", 1);
     uint64_t many = getenv("GROUP_SEED") ? 1 : test_number("GROUP_HISTORIES", HISTORIES);
     int64_t steps = 0;

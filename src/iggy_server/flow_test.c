@@ -66,7 +66,7 @@ static void expect_cancelled(struct peer *p, uint64_t number) {
     CHECK_EQ(p->code, IGGY_ERR_TRANSIENT_NOT_ACCEPTED);
 }
 
-TEST(a_waiting_poll_holds_nothing_up_and_can_be_cancelled) {
+TEST_COSTLY(a_waiting_poll_holds_nothing_up_and_can_be_cancelled) {
     struct rig rig;
     struct peer p;
     open_ready(&p, &rig);
@@ -229,7 +229,7 @@ TEST(a_flood_of_requests_is_answered_to_the_last) {
 
 /* The password takes its time: the client has left before it is checked. */
 /* A large batch is checked beside the loop, and those behind it are ready before it. */
-TEST(batches_are_stored_in_the_order_in_which_they_were_sent) {
+TEST_COSTLY(batches_are_stored_in_the_order_in_which_they_were_sent) {
     enum { ROUND = 4, ROUNDS = 50 };
     struct rig rig;
     struct peer p;
@@ -268,7 +268,7 @@ TEST(a_client_that_leaves_during_its_login_leaves_nothing) {
 }
 
 /* The smallest byte limit leaves no second read, which would hide the race. */
-TEST(a_poll_without_messages_does_not_show_one_that_was_written_meanwhile) {
+TEST_COSTLY(a_poll_without_messages_does_not_show_one_that_was_written_meanwhile) {
     struct rig rig;
     struct peer writer, reader;
     open_ready(&writer, &rig);

@@ -440,7 +440,7 @@ TEST(owners_are_a_letter_and_the_number) {
 
 /* ---- limits ---- */
 
-TEST(a_session_is_in_a_bounded_number_of_groups) {
+TEST_COSTLY(a_session_is_in_a_bounded_number_of_groups) {
     struct fixture f;
     fixture_open(&f, test_dir(), 1);
     for (uint32_t i = 0; i <= GROUPS_PER_SESSION_MAX; i++) {

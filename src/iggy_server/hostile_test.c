@@ -81,7 +81,7 @@ TEST(commands_without_a_body_ignore_one) {
 }
 
 /* Bytes that look like long lists, long texts and long names. Some are even a request; each is answered. */
-TEST(wild_bodies_are_answered_by_every_command) {
+TEST_COSTLY(wild_bodies_are_answered_by_every_command) {
     static const uint8_t fills[] = {0, 1, 2, 4, 0x7f, 0xff};
     uint8_t body[600];
     struct rig rig;
@@ -160,7 +160,7 @@ static int check_recorded(struct peer *p) {
     return count;
 }
 
-TEST(every_cut_of_a_recorded_body_is_answered) {
+TEST_COSTLY(every_cut_of_a_recorded_body_is_answered) {
     struct rig rig;
     rig_start(&rig, 0, 0);
     for (size_t v = 0; v < COUNT_OF(versions); v++) {

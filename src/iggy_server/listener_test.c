@@ -209,7 +209,7 @@ TEST(before_the_login_only_a_ping_is_served) {
     rig_stop(&rig);
 }
 
-TEST(a_wrong_password_and_an_unknown_user_are_evicted_and_may_try_again) {
+TEST_COSTLY(a_wrong_password_and_an_unknown_user_are_evicted_and_may_try_again) {
     struct rig rig;
     struct peer p;
     rig_start(&rig, 0, 0);
@@ -225,7 +225,7 @@ TEST(a_wrong_password_and_an_unknown_user_are_evicted_and_may_try_again) {
     rig_stop(&rig);
 }
 
-TEST(many_logins_at_once_wait_for_their_turn) {
+TEST_COSTLY(many_logins_at_once_wait_for_their_turn) {
     struct rig rig;
     struct peer p[12];
     rig_start(&rig, 0, 0);
@@ -241,7 +241,7 @@ TEST(many_logins_at_once_wait_for_their_turn) {
     rig_stop(&rig);
 }
 
-TEST(a_login_from_an_address_with_a_refused_one_closes_until_that_is_answered) {
+TEST_COSTLY(a_login_from_an_address_with_a_refused_one_closes_until_that_is_answered) {
     struct rig rig;
     struct peer wrong, next;
     rig_start(&rig, 0, 0);
@@ -418,7 +418,7 @@ TEST(a_logout_ends_the_session_and_not_the_connection) {
     rig_stop(&rig);
 }
 
-TEST(the_session_of_a_deleted_user_may_do_nothing) {
+TEST_COSTLY(the_session_of_a_deleted_user_may_do_nothing) {
     struct rig rig;
     struct peer root, p;
     const struct iggy_create_user_req create = {
@@ -589,7 +589,7 @@ TEST(a_stream_has_the_options_of_a_server_that_does_not_encrypt) {
     rig_stop(&rig);
 }
 
-TEST(who_may_not_read_the_server_sees_no_stats_and_no_clients) {
+TEST_COSTLY(who_may_not_read_the_server_sees_no_stats_and_no_clients) {
     struct rig rig;
     struct peer root, p;
     const struct iggy_create_user_req create = {

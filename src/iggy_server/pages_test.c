@@ -78,7 +78,7 @@ static uint32_t walk_page(struct walk *w) {
 
 /* Topics were made in the order of their numbers, so that both orders are the same. Between two pages some go: the one that the cursor names,
  * and others on both sides of it. */
-TEST(a_walk_finds_each_topic_that_stays_once_in_both_orders_and_directions) {
+TEST_COSTLY(a_walk_finds_each_topic_that_stays_once_in_both_orders_and_directions) {
     struct rig rig;
     struct peer p;
     bool there[TOPICS_COUNT];
@@ -205,7 +205,7 @@ TEST(a_page_that_cannot_be_is_refused_and_one_of_nothing_is_empty) {
 }
 
 /* Before 0.12.3 such a request was refused with 41. */
-TEST(a_list_has_what_its_user_may_read) {
+TEST_COSTLY(a_list_has_what_its_user_may_read) {
     struct rig rig;
     struct peer root, p;
     struct iggy_get_streams_res streams;

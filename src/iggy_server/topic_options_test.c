@@ -142,7 +142,7 @@ TEST(zero_in_an_update_of_0_12_changes_nothing) {
     fixture_close(&f);
 }
 
-TEST(options_that_are_not_there_or_not_so_are_refused) {
+TEST_COSTLY(options_that_are_not_there_or_not_so_are_refused) {
     static const struct {
         const char *key, *value;
         uint32_t version, code;

@@ -20,7 +20,7 @@ static struct client_view first_of(struct client_table *t, int64_t now_ms, struc
     return views[0];
 }
 
-TEST(a_million_client_ids_replace_only_disconnected_clients) {
+TEST_COSTLY(a_million_client_ids_replace_only_disconnected_clients) {
     struct client_table *t = client_table_new();
     struct arena a;
     arena_init(&a, NULL, 0, ARENA_BYTES_MAX);

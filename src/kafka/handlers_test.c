@@ -274,7 +274,7 @@ static struct init_producer_id_res producer_of(struct str transactional_id, int6
     return out;
 }
 
-TEST(producer_ids_hold_the_instance_and_are_random) { /* D10-1, D10-2 */
+TEST_COSTLY(producer_ids_hold_the_instance_and_are_random) { /* D10-1, D10-2 */
     enum { IDS = 100 };
     int64_t varying = 0, first = -1;
     for (int i = 0; i < IDS; i++) {

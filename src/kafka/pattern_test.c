@@ -102,7 +102,7 @@ TEST(a_pattern_that_would_take_too_much_memory_is_refused) {
 }
 
 /* Random texts of what patterns are made of: each is refused or matches, in bounded time. */
-TEST(random_patterns_take_bounded_time) {
+TEST_COSTLY(random_patterns_take_bounded_time) {
     static const char *const atoms[] = {"a",    ".*",     "(",    ")",   "|",  "[a-z]", "[^",   "]",
                                         "{30}", "{1000}", "{,3}", "+",   "*?", "\\pL",  "(?i)", "\\x{",
                                         "^",    "$",      "(?:",  "?",   "\\", "{2,",   "-",    "\xc3",

@@ -890,7 +890,7 @@ TEST(stalled_producers_leave_a_share_of_the_pipelining_limit_to_others) {
 }
 
 /* Equal shares of a fixed limit would add up like 1 + 1/2 + 1/3, because the earlier producers keep theirs. */
-TEST(producers_that_stall_one_after_another_stay_below_twice_the_pipelining_limit) {
+TEST_COSTLY(producers_that_stall_one_after_another_stay_below_twice_the_pipelining_limit) {
     crowd_open();
     while (crowd.count < CROWD_MAX - 1)
         (void)crowd_add(100000);

@@ -367,7 +367,7 @@ static enum status secret_try(struct secret_scene *s, const char *host, const ch
     return st;
 }
 
-TEST(both_sides_of_ours_carry_frames_under_tls) {
+TEST_COSTLY(both_sides_of_ours_carry_frames_under_tls) {
     static const uint32_t sizes[] = {1, 1000, 100000, 20 * 1024 * 1024};
     struct secret_scene s;
     secret_begin(&s, (struct cert_wish){.names = "IP:127.0.0.1"});

@@ -40,7 +40,7 @@ TEST(a_file_that_is_missing_or_is_not_pem_is_named) {
     cert_free(&c);
 }
 
-TEST(a_key_of_another_certificate_is_refused) {
+TEST_COSTLY(a_key_of_another_certificate_is_refused) {
     char reason[TLS_REASON_BYTES], text[300];
     struct tls *t;
     struct cert a = cert_make((struct cert_wish){0}), b = cert_make((struct cert_wish){0});
@@ -580,7 +580,7 @@ static void *send_until_closed(void *scene) {
     return NULL;
 }
 
-TEST(a_connection_is_closed_while_its_client_sends_fast) {
+TEST_COSTLY(a_connection_is_closed_while_its_client_sends_fast) {
     for (int round = 0; round < 10; round++) {
         struct scene s;
         pthread_t sender;

@@ -46,7 +46,7 @@ static void check_batches(const char *dir, int64_t damaged) {
     log_close(&l);
 }
 
-TEST(a_damaged_batch_fails_by_offset_and_by_time_until_its_repair) {
+TEST_COSTLY(a_damaged_batch_fails_by_offset_and_by_time_until_its_repair) {
     const char *dir = filled_folder();
     for (int64_t batch = 0; batch < SEALED; batch++)
         for (size_t i = 0; i < COUNT_OF(BAD_BYTES); i++) {

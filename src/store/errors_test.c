@@ -125,7 +125,7 @@ TEST(a_roll_fails_when_another_sync_of_its_segment_got_the_error) {
 
 /* ---- damage ---- */
 
-TEST(a_changed_byte_in_the_last_batch_after_a_kill_is_damage) {
+TEST_COSTLY(a_changed_byte_in_the_last_batch_after_a_kill_is_damage) {
     for (int64_t at = 0; at < STORED; at += at < BATCH_HEADER_BYTES ? 8 : 1000) {
         const char *dir = log_dir();
         log_crash(dir, MIB, append_after_sync);

@@ -251,7 +251,7 @@ TEST(the_journal_stays_after_a_failed_sync_of_a_segment) {
 
 /* ---- after a crash ---- */
 
-TEST(the_journal_restores_a_segment_that_was_cut_anywhere) {
+TEST_COSTLY(the_journal_restores_a_segment_that_was_cut_anywhere) {
     for (int64_t bytes = STORED; bytes < (int64_t)10 * STORED; bytes += STORED + 331) {
         const char *dir = log_dir();
         log_crash(dir, SEGMENT_BYTES, journal_nine);
@@ -304,7 +304,7 @@ TEST(a_replay_of_the_journal_on_a_full_disk_is_tried_again) {
     log_close(&l);
 }
 
-TEST(a_replay_of_the_journal_without_memory_loses_nothing) {
+TEST_COSTLY(a_replay_of_the_journal_without_memory_loses_nothing) {
     bool has_failed = true;
     for (int64_t nth = 1; has_failed; nth++) {
         struct log l = log_open(nine_after_power_cut(), SEGMENT_BYTES);
@@ -319,7 +319,7 @@ TEST(a_replay_of_the_journal_without_memory_loses_nothing) {
     }
 }
 
-TEST(a_torn_last_block_of_the_journal_is_ignored_but_not_in_silence) {
+TEST_COSTLY(a_torn_last_block_of_the_journal_is_ignored_but_not_in_silence) {
     const int places[] = {0, 4, 8, 16, 20, 2000};
     for (size_t i = 0; i < COUNT_OF(places); i++) {
         struct store_damage damage;
@@ -408,7 +408,7 @@ static void replace_partition(struct log *l) {
     add_partition(l);
 }
 
-TEST(a_new_partition_gets_nothing_from_the_journal_of_a_removed_one) {
+TEST_COSTLY(a_new_partition_gets_nothing_from_the_journal_of_a_removed_one) {
     const char *dir = log_dir();
     log_crash(dir, SEGMENT_BYTES, replace_partition);
     check_has(dir, 1, SIZE);

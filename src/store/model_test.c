@@ -238,7 +238,7 @@ static void model_run(uint64_t seed) {
     log_close(&model.log);
 }
 
-TEST(the_store_agrees_with_its_model_over_full_disks_restarts_and_torn_tails) {
+TEST_COSTLY(the_store_agrees_with_its_model_over_full_disks_restarts_and_torn_tails) {
     for (uint64_t seed = 1; seed <= test_count(1, 6); seed++)
         model_run(seed);
 }
@@ -312,7 +312,7 @@ static void *dropper(void *unused) {
     return unused;
 }
 
-TEST(readers_retention_and_dropping_beside_a_writer_see_only_whole_batches) {
+TEST_COSTLY(readers_retention_and_dropping_beside_a_writer_see_only_whole_batches) {
     pthread_t threads[READERS + 2];
     memset(&race, 0, sizeof race);
     race.log = log_open(log_dir(), 50000);

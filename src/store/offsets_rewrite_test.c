@@ -51,7 +51,7 @@ static void rewrite_now(struct box *b) {
     offsets_rewrite(b->s.offsets);
 }
 
-TEST(a_file_that_is_mostly_out_of_date_is_written_anew_and_keeps_what_counts) {
+TEST_COSTLY(a_file_that_is_mostly_out_of_date_is_written_anew_and_keeps_what_counts) {
     struct box b = box_open(log_dir());
     int times = 0;
     for (int64_t value = 1; value <= 40; value++) {
@@ -155,7 +155,7 @@ static bool survives_failure_at(enum file_call call, int64_t nth, int error) {
     return !is_new || closed;
 }
 
-TEST(a_full_disk_while_the_file_is_written_anew_costs_nothing) {
+TEST_COSTLY(a_full_disk_while_the_file_is_written_anew_costs_nothing) {
     int64_t nth = 1, failed = 0;
     for (;; nth++) {
         if (test_skips(nth - 1, INT64_MAX, 16))
@@ -176,7 +176,7 @@ TEST(a_full_disk_while_the_file_is_written_anew_costs_nothing) {
     CHECK(nth > 2); /* two pieces and the header, at least */
 }
 
-TEST(a_sync_that_fails_while_the_file_is_written_anew_loses_nothing) {
+TEST_COSTLY(a_sync_that_fails_while_the_file_is_written_anew_loses_nothing) {
     int64_t nth = 1;
     while (survives_failure_at(FILE_SYNC, nth, EIO))
         nth++;
@@ -299,7 +299,7 @@ static void *reader(void *arg) {
     return NULL;
 }
 
-TEST(offsets_set_beside_reads_and_rewrites_are_all_there_at_the_end) {
+TEST_COSTLY(offsets_set_beside_reads_and_rewrites_are_all_there_at_the_end) {
     struct box b = box_open(log_dir());
     struct crew crew = {.b = &b};
     struct worker workers[OWNERS_COUNT + 3];

@@ -162,7 +162,7 @@ TEST(what_can_not_be_is_refused_and_changes_nothing) {
     mem_free(text);
 }
 
-TEST(one_call_of_more_than_64_mib_is_refused) {
+TEST_COSTLY(one_call_of_more_than_64_mib_is_refused) {
     struct box b = box_open(log_dir());
     const int32_t count = OFFSETS_ENTRY_BYTES_MAX / STORE_METADATA_BYTES_MAX + 1;
     char *text = mem_take_zeroed(STORE_METADATA_BYTES_MAX, 1);

@@ -177,7 +177,7 @@ static enum status keep_all(void *user, const struct sealed_batch *b, struct rew
     return rewrite_put(w, &b->batch);
 }
 
-TEST(segments_are_joined_only_within_the_size_the_period_and_the_range) {
+TEST_COSTLY(segments_are_joined_only_within_the_size_the_period_and_the_range) {
     const struct {
         int32_t segment_bytes, period_ms, to, segments_count;
     } cases[] = {
@@ -264,7 +264,7 @@ static enum status clean_failing(struct log *l, enum file_call call, int64_t nth
     return st;
 }
 
-TEST(a_full_disk_at_each_step_leaves_the_old_or_the_new_log_and_the_next_pass_succeeds) {
+TEST_COSTLY(a_full_disk_at_each_step_leaves_the_old_or_the_new_log_and_the_next_pass_succeeds) {
     for (int restarts = 0; restarts < 2; restarts++) {
         for (int64_t nth = 0; nth <= SYNCS + 1; nth++) {
             struct log l = filled_log();
@@ -364,7 +364,7 @@ TEST(a_damaged_replacement_deletes_nothing_until_it_is_restored) {
     log_close(&l);
 }
 
-TEST(a_damaged_segment_is_reported_and_never_replaced) {
+TEST_COSTLY(a_damaged_segment_is_reported_and_never_replaced) {
     enum { HEADER, PAYLOAD, TOO_SHORT, TOO_LONG, NEXT_MISSING, KINDS };
     for (int kind = 0; kind < KINDS; kind++) {
         struct log l = filled_log();
@@ -430,7 +430,7 @@ static enum status stop_cleaner(struct log *l) {
     return files_count(l, ".new") == 1 ? ST_POLICY : ST_INVALID;
 }
 
-TEST(a_rewrite_gives_way_to_retention_trims_purges_and_a_stop) {
+TEST_COSTLY(a_rewrite_gives_way_to_retention_trims_purges_and_a_stop) {
     const struct {
         enum status (*interrupt)(struct log *log);
         enum status st;
@@ -481,7 +481,7 @@ static void append_after_crash(struct log *l) {
     append_segment(l, PER_SEGMENT);
 }
 
-TEST(leader_epochs_keep_their_offsets_in_a_joined_file) {
+TEST_COSTLY(leader_epochs_keep_their_offsets_in_a_joined_file) {
     const char *dir = log_dir();
     for (int i = 0; i < 3; i++)
         log_crash(dir, SEGMENT_BYTES, append_after_crash);
@@ -518,7 +518,7 @@ static void *read_all_the_time(void *user) {
     return NULL;
 }
 
-TEST(readers_beside_rewrites_miss_no_latest_update_and_find_no_damage) {
+TEST_COSTLY(readers_beside_rewrites_miss_no_latest_update_and_find_no_damage) {
     struct log l = log_open(log_dir(), SEGMENT_BYTES);
     struct test_readers readers = {.log = &l};
     pthread_t threads[2];

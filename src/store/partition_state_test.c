@@ -97,7 +97,7 @@ TEST(a_state_that_cannot_be_written_keeps_segments_unless_the_disk_is_full) {
     log_close(&l);
 }
 
-TEST(any_changed_or_missing_byte_of_a_state_is_noticed_and_the_next_save_mends_it) {
+TEST_COSTLY(any_changed_or_missing_byte_of_a_state_is_noticed_and_the_next_save_mends_it) {
     struct log l = open_with_state(log_dir(), 4 * STORED);
     log_append_many(&l, 10, SIZE);
     CHECK_EQ(partition_state_save(l.p), ST_OK);
@@ -152,7 +152,7 @@ TEST(a_log_whose_state_was_deleted_is_not_read_as_an_older_one) {
     log_close(&l);
 }
 
-TEST(without_a_saved_state_a_whole_log_is_read_but_of_an_older_program_only_the_end) {
+TEST_COSTLY(without_a_saved_state_a_whole_log_is_read_but_of_an_older_program_only_the_end) {
     for (int64_t segment_bytes = 30 * MIB; segment_bytes <= 60 * MIB; segment_bytes *= 2) {
         struct log l = open_with_state(log_dir(), segment_bytes);
         log_append_many(&l, 40, (int32_t)MIB - BATCH_HEADER_BYTES);
@@ -170,7 +170,7 @@ static void append_40_mib_after_a_sync(struct log *l) {
     log_append_many(l, 40, (int32_t)MIB - BATCH_HEADER_BYTES);
 }
 
-TEST(a_power_cut_that_keeps_unsynced_batches_but_not_the_empty_state_does_not_shorten_the_load) {
+TEST_COSTLY(a_power_cut_that_keeps_unsynced_batches_but_not_the_empty_state_does_not_shorten_the_load) {
     const char *dir = log_dir();
     log_crash(dir, 60 * MIB, append_40_mib_after_a_sync);
 
@@ -188,7 +188,7 @@ static bool loads_from_the_beginning(const char *dir) {
            partition_state_load(inherited.p, &state) == ST_OK && state.offset == 0;
 }
 
-TEST(a_start_that_cannot_create_the_empty_state_does_not_shorten_the_load) {
+TEST_COSTLY(a_start_that_cannot_create_the_empty_state_does_not_shorten_the_load) {
     const char *dir = log_dir();
     log_crash(dir, 60 * MIB, append_40_mib_after_a_sync);
     inherited = log_open(dir, 60 * MIB);

@@ -128,7 +128,7 @@ static int64_t thread_io(const char *name) {
     return strtoll(strstr(text, name) + strlen(name), NULL, 10);
 }
 
-TEST(a_reader_reads_little_more_than_the_batches_that_fit) {
+TEST_COSTLY(a_reader_reads_little_more_than_the_batches_that_fit) {
     static const int32_t sizes_max[] = {300, 3000, 40000, 600000};
     static const int64_t limits[] = {1, 5000, 65536, 300000, MIB};
 
@@ -505,7 +505,7 @@ TEST(the_caller_is_told_once_of_each_partition_that_is_deleted_or_shrunk_away) {
     log_close(&l);
 }
 
-TEST_OOM(reading_and_appending_survive_any_failed_allocation) {
+TEST_OOM_COSTLY(reading_and_appending_survive_any_failed_allocation) {
     static char dir[64];
     struct store_settings settings;
     struct store *s = NULL;
@@ -618,7 +618,7 @@ static void drop_all(struct log *l) {
     CHECK_EQ(partition_drop(l->p, -1, &dropped), ST_OK);
 }
 
-TEST(a_kill_after_everything_was_dropped_brings_nothing_back) {
+TEST_COSTLY(a_kill_after_everything_was_dropped_brings_nothing_back) {
     const char *dir = log_dir();
     log_crash(dir, 100000, drop_all);
     struct log l = log_open(dir, 100000);

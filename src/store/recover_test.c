@@ -79,7 +79,7 @@ static void append_until_killed(const char *dir, _Atomic int64_t *synced) {
     }
 }
 
-TEST(a_kill_at_any_moment_keeps_what_was_synced_and_starts_again) {
+TEST_COSTLY(a_kill_at_any_moment_keeps_what_was_synced_and_starts_again) {
     const char *dir = log_dir();
     _Atomic int64_t *synced =
         mmap(NULL, sizeof *synced, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -110,7 +110,7 @@ static bool skips_byte(int64_t position, int64_t step) {
                                    : test_skips(at - BATCH_HEADER_BYTES, SIZE, SIZE / 2);
 }
 
-TEST(a_tail_torn_at_any_byte_is_cut_and_the_rest_is_intact) {
+TEST_COSTLY(a_tail_torn_at_any_byte_is_cut_and_the_rest_is_intact) {
     const char *dir = log_dir();
     uint8_t *bytes = killed_log(dir);
     for (int64_t size = SMALL_BYTES - 3 * STORED; size < SMALL_BYTES; size++) {
@@ -134,7 +134,7 @@ TEST(a_tail_torn_at_any_byte_is_cut_and_the_rest_is_intact) {
     mem_free(bytes);
 }
 
-TEST(any_changed_byte_of_the_last_batch_is_a_torn_tail_and_is_cut) {
+TEST_COSTLY(any_changed_byte_of_the_last_batch_is_a_torn_tail_and_is_cut) {
     const char *dir = log_dir();
     uint8_t *bytes = killed_log(dir);
     for (int64_t at = SMALL_BYTES - STORED; at < SMALL_BYTES; at++) {
@@ -154,7 +154,7 @@ TEST(any_changed_byte_of_the_last_batch_is_a_torn_tail_and_is_cut) {
     mem_free(bytes);
 }
 
-TEST(any_changed_byte_with_whole_batches_behind_it_closes_the_partition_to_appends) {
+TEST_COSTLY(any_changed_byte_with_whole_batches_behind_it_closes_the_partition_to_appends) {
     const char *dir = log_dir();
     uint8_t *bytes = killed_log(dir);
     for (int64_t at = 5 * STORED; at < 6 * STORED; at++) {
@@ -180,7 +180,7 @@ TEST(any_changed_byte_with_whole_batches_behind_it_closes_the_partition_to_appen
     mem_free(bytes);
 }
 
-TEST(a_tail_of_zeros_is_the_end_and_counts_as_nothing_lost) {
+TEST_COSTLY(a_tail_of_zeros_is_the_end_and_counts_as_nothing_lost) {
     const char *dir = log_dir();
     uint8_t *bytes = killed_log(dir);
     uint8_t *padded = mem_take_zeroed(1, SMALL_BYTES + 3 * MIB);
@@ -252,7 +252,7 @@ static void check_and_append(const char *dir) {
     CHECK_EQ(truncate(log_file(dir, 0, "log"), 640 * 65536), 0);
 }
 
-TEST(a_missing_or_damaged_or_foreign_index_is_made_again_from_the_log) {
+TEST_COSTLY(a_missing_or_damaged_or_foreign_index_is_made_again_from_the_log) {
     const char *dir = log_dir();
     uint8_t garbage[5000];
     memset(garbage, 0xa5, sizeof garbage);
@@ -295,7 +295,7 @@ TEST(a_damaged_entry_or_a_short_file_makes_the_whole_index_untrusted) {
 }
 
 /* Damage that recovery must not see shows what it doesn't read. */
-TEST(after_a_kill_only_what_was_written_last_is_scanned) {
+TEST_COSTLY(after_a_kill_only_what_was_written_last_is_scanned) {
     const char *dir = log_dir();
     log_crash(dir, 64 * MIB, append_40_mib);
     file_flip(log_file(dir, 0, "log"), 31 * MIB);
@@ -336,7 +336,7 @@ static void append_synced_then_not(struct log *l) {
     log_append_many(l, 480, 65536 - BATCH_HEADER_BYTES); /* 30 MiB */
 }
 
-TEST(after_a_power_cut_everything_behind_the_last_sync_is_scanned) {
+TEST_COSTLY(after_a_power_cut_everything_behind_the_last_sync_is_scanned) {
     const char *dir = log_dir();
     log_crash(dir, 64 * MIB, append_synced_then_not);
     start_machine_anew(dir, 0);
@@ -350,7 +350,7 @@ TEST(after_a_power_cut_everything_behind_the_last_sync_is_scanned) {
     log_close(&l);
 }
 
-TEST(after_a_power_cut_a_clean_log_is_whole) {
+TEST_COSTLY(after_a_power_cut_a_clean_log_is_whole) {
     const char *dir = log_dir();
     log_crash(dir, 64 * MIB, append_synced_then_not);
     start_machine_anew(dir, 0);
@@ -387,7 +387,7 @@ static void append_group_after_sync(struct log *l) {
 }
 
 /* A write of several batches may reach the disk in any order; unless a later sync says otherwise, it is one torn end. */
-TEST(batches_behind_a_hole_are_cut_after_a_power_cut_unless_they_knew_it_as_synced) {
+TEST_COSTLY(batches_behind_a_hole_are_cut_after_a_power_cut_unless_they_knew_it_as_synced) {
     const char *dir = log_dir();
     int64_t cut = -1;
     log_crash(dir, MIB, append_group_after_sync);
@@ -412,7 +412,7 @@ TEST(batches_behind_a_hole_are_cut_after_a_power_cut_unless_they_knew_it_as_sync
     log_close(&l);
 }
 
-TEST(a_hole_is_cut_when_the_power_cut_took_the_index_too_unless_it_was_synced) {
+TEST_COSTLY(a_hole_is_cut_when_the_power_cut_took_the_index_too_unless_it_was_synced) {
     static const uint8_t zeros[512];
     static const struct {
         int64_t from, to, end;
@@ -454,7 +454,7 @@ TEST(a_hole_in_a_payload_of_a_segment_that_was_never_synced_is_cut) {
 
 /* ---- sealed segments ---- */
 
-TEST(damage_in_a_sealed_segment_fails_reads_there_and_nowhere_else) {
+TEST_COSTLY(damage_in_a_sealed_segment_fails_reads_there_and_nowhere_else) {
     const char *dir = log_dir();
     for (int64_t at = 5 * STORED; at < 6 * STORED; at += 5) {
         if (test_skips(at % STORED / 5, (STORED + 4) / 5, 8))
@@ -628,7 +628,7 @@ static bool serves_and_refuses_appends(const char *dir) {
     return served && refused;
 }
 
-TEST(a_read_only_log_file_is_served_and_refuses_appends) {
+TEST_COSTLY(a_read_only_log_file_is_served_and_refuses_appends) {
     const char *dir = log_dir();
     char path[256];
     mem_free(killed_log(dir));
@@ -642,7 +642,7 @@ TEST(a_read_only_log_file_is_served_and_refuses_appends) {
     CHECK(as_nobody(serves_and_refuses_appends, dir));
 }
 
-TEST_OOM(recovery_survives_any_failed_allocation) {
+TEST_OOM_COSTLY(recovery_survives_any_failed_allocation) {
     static char dir[64];
     if (!dir[0]) {
         mem_fail_at(0);

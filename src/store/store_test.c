@@ -57,7 +57,7 @@ static void do_nothing(struct log *l) {
     (void)l;
 }
 
-TEST(a_killed_process_leaves_no_lock) {
+TEST_COSTLY(a_killed_process_leaves_no_lock) {
     const char *dir = log_dir();
     struct store_error error;
     log_crash(dir, MIB, do_nothing);
@@ -348,7 +348,7 @@ static void delete_all_but_files(struct log *l) {
     log_append_many(l, 3, 10);
 }
 
-TEST(files_of_a_topic_whose_deletion_was_cut_short_go_at_the_next_start) {
+TEST_COSTLY(files_of_a_topic_whose_deletion_was_cut_short_go_at_the_next_start) {
     const char *dir = log_dir();
     char stray[256];
     log_crash(dir, MIB, delete_all_but_files);
@@ -426,7 +426,7 @@ TEST(of_those_who_create_one_topic_beside_each_other_exactly_one_does) {
 
 /* ---- memory ---- */
 
-TEST_OOM(opening_and_changing_topics_survive_any_failed_allocation) {
+TEST_OOM_COSTLY(opening_and_changing_topics_survive_any_failed_allocation) {
     static char dir[64];
     static int round;
     char name[32];

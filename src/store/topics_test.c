@@ -75,7 +75,7 @@ TEST(a_stream_is_found_by_name_and_id_also_after_a_restart) {
     store_close(s);
 }
 
-TEST(streams_have_a_limit_but_for_what_the_server_needs) {
+TEST_COSTLY(streams_have_a_limit_but_for_what_the_server_needs) {
     struct store *s = store_in(log_dir());
     struct stream *stream;
     for (uint32_t i = registry_streams_count(&s->registry); i < STORE_STREAMS_MAX;
@@ -373,7 +373,7 @@ static void shrink_in_the_catalog_only(struct log *l) {
     CHECK_EQ(catalog_topic_shrink(l->s->catalog, l->t->number, 4, 2), ST_OK);
 }
 
-TEST(a_catalog_that_has_gone_back_deletes_no_partition) {
+TEST_COSTLY(a_catalog_that_has_gone_back_deletes_no_partition) {
     const char *dir = log_dir();
     log_crash(dir, 1 << 20, fill_four);
     run_sql(dir, "UPDATE topics SET partitions_count = 3; INSERT INTO leftovers VALUES (1, 1, 3)");
@@ -383,7 +383,7 @@ TEST(a_catalog_that_has_gone_back_deletes_no_partition) {
     CHECK(exists(dir, "topics/1/1/3") && exists(dir, STORE_PAUSE_FILE));
 }
 
-TEST(files_of_partitions_whose_shrinking_was_cut_short_go_at_the_next_start) {
+TEST_COSTLY(files_of_partitions_whose_shrinking_was_cut_short_go_at_the_next_start) {
     const char *dir = log_dir();
     log_crash(dir, 1 << 20, fill_four);
     log_crash(dir, 1 << 20, shrink_in_the_catalog_only);
@@ -416,7 +416,7 @@ static void bring_back(const char *dir) {
     file_put(path, 0, "", 0);
 }
 
-TEST(a_topic_does_not_grow_over_files_that_could_not_be_removed_neither_at_once_nor_at_the_start) {
+TEST_COSTLY(a_topic_does_not_grow_over_files_that_could_not_be_removed_neither_at_once_nor_at_the_start) {
     for (int at_start = 0; at_start < 2; at_start++) {
         const char *dir = log_dir();
         struct log l;
@@ -470,7 +470,7 @@ static void change_until_killed(const char *dir, int pipe_fd) {
     }
 }
 
-TEST(a_kill_at_any_moment_leaves_the_partitions_of_before_or_after_and_no_files_of_others) {
+TEST_COSTLY(a_kill_at_any_moment_leaves_the_partitions_of_before_or_after_and_no_files_of_others) {
     const char *dir = log_dir();
     for (int steps = 1; steps <= (int)test_count(12, 24); steps++) {
         int ends[2];
@@ -559,7 +559,7 @@ static void *look_up(void *unused) {
     return unused;
 }
 
-TEST(topics_and_streams_may_be_renamed_beside_those_who_look) {
+TEST_COSTLY(topics_and_streams_may_be_renamed_beside_those_who_look) {
     pthread_t threads[3];
     memset(&race, 0, sizeof race);
     race.s = store_in(log_dir());
@@ -611,7 +611,7 @@ static void *use_last(void *unused) {
     return NULL;
 }
 
-TEST(a_topic_may_shrink_and_grow_beside_its_readers_and_its_writer) {
+TEST_COSTLY(a_topic_may_shrink_and_grow_beside_its_readers_and_its_writer) {
     pthread_t threads[3];
     const char *dir = log_dir();
     memset(&race, 0, sizeof race);

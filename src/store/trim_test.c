@@ -62,7 +62,7 @@ static void check_log(struct log *l, int64_t start, int64_t end) {
     CHECK_EQ(r.runs_count, 0);
 }
 
-TEST(a_log_starts_at_any_offset_it_was_trimmed_to_also_after_a_restart) {
+TEST_COSTLY(a_log_starts_at_any_offset_it_was_trimmed_to_also_after_a_restart) {
     for (int64_t offset = 0; offset <= END; offset++) {
         if (test_skips(offset % ((int64_t)3 * RECORDS), (int64_t)3 * RECORDS, RECORDS))
             continue;
@@ -129,7 +129,7 @@ static void append_and_trim(struct log *l) {
              crash_offset > 24); /* what is before the start is durable */
 }
 
-TEST(a_kill_after_a_trim_does_not_bring_the_start_back) {
+TEST_COSTLY(a_kill_after_a_trim_does_not_bring_the_start_back) {
     for (crash_offset = 1; crash_offset <= END; crash_offset += 5) {
         const char *dir = log_dir();
         log_crash(dir, 3 * STORED, append_and_trim);
@@ -163,7 +163,7 @@ TEST(a_kill_amid_a_trim_leaves_the_later_start_and_retention_removes_what_is_bef
     log_close(&l);
 }
 
-TEST(a_tail_torn_behind_the_start_is_cut_and_one_torn_before_it_is_damage) {
+TEST_COSTLY(a_tail_torn_behind_the_start_is_cut_and_one_torn_before_it_is_damage) {
     const int64_t start = 29,
                   start_end = 2 * STORED; /* the second batch of the last segment holds the start */
     for (int64_t bytes = STORED - 10; bytes < 3 * STORED; bytes += 97) {
@@ -409,7 +409,7 @@ static enum status trim_without_memory(const char *dir, int64_t nth, bool *pendi
     return st;
 }
 
-TEST(opening_what_was_trimmed_trimming_and_looking_for_times_survive_any_failed_allocation) {
+TEST_COSTLY(opening_what_was_trimmed_trimming_and_looking_for_times_survive_any_failed_allocation) {
     bool pending = false;
     for (int64_t nth = 1; !pending; nth++) {
         struct log l = filled_log();

@@ -18,10 +18,16 @@
 
 void test_add(const char *name, CMUnitTestFunction run);
 
-#define TEST(name)                                                   \
+#define TEST(name) TEST_IF(true, name)
+
+/* A test that takes about half a second of CPU time or more. TESTS_BRIEF=1, as in ./test, leaves it out. */
+#define TEST_COSTLY(name) TEST_IF(test_number("TESTS_BRIEF", 0) == 0, name)
+
+#define TEST_IF(is_wanted, name)                                     \
     static void test_##name(void **state);                           \
     __attribute__((constructor)) static void test_add_##name(void) { \
-        test_add(#name, test_##name);                                \
+        if (is_wanted)                                               \
+            test_add(#name, test_##name);                            \
     }                                                                \
     static void test_##name(void **state __attribute__((unused)))
 
@@ -36,9 +42,12 @@ void test_add(const char *name, CMUnitTestFunction run);
 #define CHECK_MEM(a, b, n) assert_memory_equal((a), (b), (n))
 
 /* The body runs again and again, with the 1st, 2nd, ... allocation failing, until one run needs no more. */
-#define TEST_OOM(name)                 \
+#define TEST_OOM(name)        TEST_OOM_AS(TEST, name)
+#define TEST_OOM_COSTLY(name) TEST_OOM_AS(TEST_COSTLY, name)
+
+#define TEST_OOM_AS(kind, name)        \
     static void oom_body_##name(void); \
-    TEST(name) {                       \
+    kind(name) {                       \
         test_oom(oom_body_##name);     \
     }                                  \
     static void oom_body_##name(void)

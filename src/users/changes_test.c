@@ -36,7 +36,7 @@ static void *adds_streams(void *users) {
     return NULL;
 }
 
-TEST(changes_of_permissions_at_the_same_time_are_all_kept) {
+TEST_COSTLY(changes_of_permissions_at_the_same_time_are_all_kept) {
     struct store_settings settings = {.data_dir = test_dir(), .segment_bytes = 1 << 20};
     struct store_error error;
     char generated[USERS_PASSWORD_BYTES];

@@ -57,7 +57,7 @@ static bool fits_scram(struct fixture *f, const char *name, const char *password
     return fits > 0;
 }
 
-TEST(scram_keys_are_made_wherever_a_password_is_set) {
+TEST_COSTLY(scram_keys_are_made_wherever_a_password_is_set) {
     struct fixture f;
     struct iggy_identifier id = iggy_by_name(STR("alice"));
     const struct iggy_create_user_req alice = {
@@ -99,7 +99,7 @@ static void make_older(const char *dir) {
     CHECK_EQ(remove(path), 0);
 }
 
-TEST(a_user_of_an_older_version_gets_scram_keys_at_the_next_login) {
+TEST_COSTLY(a_user_of_an_older_version_gets_scram_keys_at_the_next_login) {
     struct fixture f;
     fixture_open(&f, test_dir_with_root(ROOT, PASSWORD));
     const char *dir = f.dir;
@@ -171,7 +171,7 @@ static void expect_iterations(struct fixture *f, const char *name, int32_t sha_2
     CHECK_EQ(iterations[SCRAM_SHA_512], sha_512);
 }
 
-TEST(new_scram_keys_end_the_old_password) {
+TEST_COSTLY(new_scram_keys_end_the_old_password) {
     struct fixture f;
     uint32_t id;
     fixture_open(&f, test_dir_with_root(ROOT, PASSWORD));
@@ -225,7 +225,7 @@ TEST(a_password_is_checked_against_the_newest_keys) {
     fixture_close(&f);
 }
 
-TEST(a_password_ends_with_its_last_keys_but_root_keeps_one) {
+TEST_COSTLY(a_password_ends_with_its_last_keys_but_root_keeps_one) {
     struct fixture f;
     fixture_open(&f, test_dir_with_root(ROOT, PASSWORD));
     CHECK_EQ(set_scram(&f, "alice", SCRAM_SHA_256, OTHER), 0);
@@ -262,7 +262,7 @@ static void put_keys(struct password_secrets *s, int mechanism, const char *pass
     scram_put(s->scram, mechanism, &keys);
 }
 
-TEST(a_user_of_catalog_4_without_a_hash_needs_the_password_of_all_keys) {
+TEST_COSTLY(a_user_of_catalog_4_without_a_hash_needs_the_password_of_all_keys) {
     struct password_secrets s = {.hash = "$argon2id$v=19$m=19456,t=2,p=1$MTIzNDU2Nzg5MGFiY2RlZg$"
                                          "bm8gcGFzc3dvcmQgZXZlciBjb21lcyB0byB0aGlzLi4"};
     put_keys(&s, SCRAM_SHA_256, PASSWORD);
@@ -274,7 +274,7 @@ TEST(a_user_of_catalog_4_without_a_hash_needs_the_password_of_all_keys) {
     CHECK_EQ(password_secrets_check(&s, STR(OTHER)), ST_LOGIN_REFUSED);
 }
 
-TEST(a_user_of_catalog_4_with_a_hash_and_newer_keys_keeps_both_passwords) {
+TEST_COSTLY(a_user_of_catalog_4_with_a_hash_and_newer_keys_keeps_both_passwords) {
     struct password_secrets s;
     CHECK_EQ(password_secrets_make(STR(PASSWORD), &s), ST_OK);
     CHECK(!password_secrets_are_mixed(&s));

@@ -96,7 +96,7 @@ TEST(the_first_start_makes_root_with_the_given_name_and_password) {
     fixture_close(&f);
 }
 
-TEST(without_a_password_a_random_one_is_made_and_shown_once) {
+TEST_COSTLY(without_a_password_a_random_one_is_made_and_shown_once) {
     const char *dir = test_dir();
     struct store *s = open_store(dir);
     struct users *u;
@@ -130,7 +130,7 @@ TEST(a_root_whose_name_or_password_is_not_allowed_is_not_made) {
     store_close(s);
 }
 
-TEST(root_can_not_be_deleted_deactivated_or_restricted_but_renamed) {
+TEST_COSTLY(root_can_not_be_deleted_deactivated_or_restricted_but_renamed) {
     struct fixture f;
     fixture_open(&f, test_dir_with_root(ROOT, PASSWORD));
     struct iggy_identifier root = iggy_by_id(USERS_ROOT_ID);
@@ -157,7 +157,8 @@ static double login_cpu_ms(struct fixture *f, const char *name) {
 }
 
 /* Without the hashing one of them would take some microseconds, which is far below a quarter of the other. */
-TEST(the_login_of_a_user_who_does_not_exist_or_is_inactive_costs_as_much_as_one_with_a_wrong_password) {
+TEST_COSTLY(
+    the_login_of_a_user_who_does_not_exist_or_is_inactive_costs_as_much_as_one_with_a_wrong_password) {
     struct fixture f;
     fixture_open(&f, test_dir_with_root(ROOT, PASSWORD));
     create_good(&f, "sleepy");
@@ -169,7 +170,7 @@ TEST(the_login_of_a_user_who_does_not_exist_or_is_inactive_costs_as_much_as_one_
     fixture_close(&f);
 }
 
-TEST(an_inactive_user_can_not_log_in_or_do_anything_until_it_is_active_again) {
+TEST_COSTLY(an_inactive_user_can_not_log_in_or_do_anything_until_it_is_active_again) {
     struct fixture f;
     fixture_open(&f, test_dir_with_root(ROOT, PASSWORD));
     char token[USERS_TOKEN_BYTES];
@@ -228,7 +229,7 @@ TEST(names_and_passwords_of_lengths_that_are_not_allowed_are_refused) {
     fixture_close(&f);
 }
 
-TEST(a_name_is_one_users_and_ids_are_never_given_again) {
+TEST_COSTLY(a_name_is_one_users_and_ids_are_never_given_again) {
     struct fixture f;
     uint32_t id;
     fixture_open(&f, test_dir_with_root(ROOT, PASSWORD));
@@ -246,7 +247,7 @@ TEST(a_name_is_one_users_and_ids_are_never_given_again) {
     fixture_close(&f);
 }
 
-TEST(a_renamed_user_logs_in_by_the_new_name_only) {
+TEST_COSTLY(a_renamed_user_logs_in_by_the_new_name_only) {
     struct fixture f;
     fixture_open(&f, test_dir_with_root(ROOT, PASSWORD));
     struct iggy_identifier alice = named("alice"), bob = named("bob");
@@ -312,7 +313,7 @@ TEST(more_permissions_than_fit_are_refused_and_change_nothing) {
     fixture_close(&f);
 }
 
-TEST(a_password_is_changed_by_who_knows_the_current_one) {
+TEST_COSTLY(a_password_is_changed_by_who_knows_the_current_one) {
     struct fixture f;
     fixture_open(&f, test_dir_with_root(ROOT, PASSWORD));
     create_good(&f, "alice");
@@ -408,7 +409,7 @@ static bool is_remembered(struct fixture *f, const char *name, const char *passw
     return good;
 }
 
-TEST(a_good_login_is_remembered_for_five_minutes) {
+TEST_COSTLY(a_good_login_is_remembered_for_five_minutes) {
     struct fixture f;
     fixture_open(&f, test_dir_with_root(ROOT, PASSWORD));
     f.users->now_us = fake_now;
@@ -430,7 +431,7 @@ TEST(a_good_login_is_remembered_for_five_minutes) {
     fixture_close(&f);
 }
 
-TEST(a_remembered_login_ends_with_the_password_and_the_user) {
+TEST_COSTLY(a_remembered_login_ends_with_the_password_and_the_user) {
     struct fixture f;
     fixture_open(&f, test_dir_with_root(ROOT, PASSWORD));
     const struct iggy_identifier alice = named("alice"), bob = named("bob");
@@ -548,7 +549,7 @@ TEST(neither_a_password_nor_a_token_is_on_disk_but_the_name_is) {
     fixture_close(&f);
 }
 
-TEST(the_same_password_has_another_hash_each_time) {
+TEST_COSTLY(the_same_password_has_another_hash_each_time) {
     char a[PASSWORD_HASH_BYTES], b[PASSWORD_HASH_BYTES];
     CHECK_EQ(password_hash(STR(PASSWORD), a), ST_OK);
     CHECK_EQ(password_hash(STR(PASSWORD), b), ST_OK);
@@ -609,7 +610,7 @@ static void *crowd_asks(void *arg) {
     return NULL;
 }
 
-TEST(logins_questions_and_changes_may_come_from_many_threads_at_once) {
+TEST_COSTLY(logins_questions_and_changes_may_come_from_many_threads_at_once) {
     static struct crowd c;
     pthread_t in, asks[2];
     char token[USERS_TOKEN_BYTES];
@@ -647,7 +648,7 @@ static void *changes_password(void *arg) {
     return NULL;
 }
 
-TEST(of_two_changes_of_a_password_at_once_one_is_too_late) {
+TEST_COSTLY(of_two_changes_of_a_password_at_once_one_is_too_late) {
     static struct crowd c;
     pthread_t threads[2];
     fixture_open(&c.f, test_dir_with_root(ROOT, PASSWORD));
@@ -687,7 +688,7 @@ static bool open_users(struct fixture *f, int nth) {
     return st == ST_OK;
 }
 
-TEST(opening_without_memory_fails_and_makes_root_later) {
+TEST_COSTLY(opening_without_memory_fails_and_makes_root_later) {
     struct fixture f = {.store = open_store(test_dir())};
     oom_loop(&f, open_users);
     store_close(f.store);
@@ -723,7 +724,7 @@ static bool create_one(struct fixture *f, int nth) {
     return code == 0;
 }
 
-TEST(a_user_that_could_not_be_made_for_want_of_memory_is_not_there) {
+TEST_COSTLY(a_user_that_could_not_be_made_for_want_of_memory_is_not_there) {
     struct fixture f;
     fixture_open(&f, test_dir_with_root(ROOT, PASSWORD));
     oom_loop(&f, create_one);

@@ -61,7 +61,7 @@ static bool unpacks_to(enum codec codec, struct bytes in, struct bytes want) {
            (want.len == 0 || memcmp(inflated.ptr, want.ptr, inflated.len) == 0);
 }
 
-TEST(every_codec_gives_back_what_it_was_given) {
+TEST_COSTLY(every_codec_gives_back_what_it_was_given) {
     static const size_t lens[] = {0,        1,         100,        32 * KIB - 1, 32 * KIB, 32 * KIB + 1,
                                   64 * KIB, 300 * KIB, 5 * MIB + 7};
     FOR_EACH_CODEC(codec) {
@@ -89,7 +89,7 @@ TEST(every_codec_gives_back_random_sizes_into_memory_of_any_size) {
 }
 
 /* D1-42 */
-TEST(a_limit_is_reached_exactly_and_never_passed) {
+TEST_COSTLY(a_limit_is_reached_exactly_and_never_passed) {
     static const size_t lens[] = {1, 1000, 64 * KIB, 200 * KIB + 3, 3 * MIB};
     FOR_EACH_CODEC(codec) {
         for (size_t i = 0; i < COUNT_OF(lens) * 2; i++) {
@@ -158,7 +158,7 @@ static void check_cut_at_limit(enum codec codec, struct bytes bomb, size_t bytes
     scratch_release(&fresh);
 }
 
-TEST(bombs_are_cut_at_the_limit) {
+TEST_COSTLY(bombs_are_cut_at_the_limit) {
     check_cut_at_limit(CODEC_ZSTD, zstd_of_zeros(200 * MIB, 20), 8 * MIB);
     CHECK(packed.len < 32 * KIB);
     CHECK_EQ(scratch_reserve(&input, 64 * MIB), ST_OK);
@@ -520,7 +520,7 @@ TEST_OOM(every_codec_survives_any_failed_allocation) {
 }
 
 /* The stream form of gzip, which libdeflate leaves to zlib. */
-TEST_OOM(inflating_what_grows_survives_any_failed_allocation) {
+TEST_OOM_COSTLY(inflating_what_grows_survives_any_failed_allocation) {
     struct scratch out = {0};
     FOR_EACH_CODEC(codec) {
         static uint8_t zeros[2 * 1024 * 1024];

@@ -424,7 +424,7 @@ static void check_cuts(const struct row *row) {
     }
 }
 
-TEST(every_cut_of_a_golden_body_is_refused) {
+TEST_COSTLY(every_cut_of_a_golden_body_is_refused) {
     each_row(true, check_cuts);
 }
 

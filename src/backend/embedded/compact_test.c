@@ -378,7 +378,7 @@ static int run_random(unsigned seed) {
     return full_count;
 }
 
-TEST(compaction_leaves_the_latest_record_of_each_key_for_all_readers_and_searches) {
+TEST_COSTLY(compaction_leaves_the_latest_record_of_each_key_for_all_readers_and_searches) {
     unsigned first = (unsigned)test_number("COMPACT_SEED", 1),
              runs = (unsigned)test_number("COMPACT_RUNS", 4);
     int full_count = 0;

@@ -200,7 +200,7 @@ static int read_all(const struct log *l, enum backend_format format, int64_t byt
     return rounds;
 }
 
-TEST(a_read_gives_no_more_than_its_limit_and_the_next_goes_on) { /* KIP-74 */
+TEST_COSTLY(a_read_gives_no_more_than_its_limit_and_the_next_goes_on) { /* KIP-74 */
     struct log kafka = {0}, iggy = {0};
     for (int i = 0; i < 3; i++) {
         add_kafka(&kafka, 300, 500, CODEC_ZSTD);

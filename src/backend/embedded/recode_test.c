@@ -256,7 +256,7 @@ TEST(a_small_batch_may_become_large_after_decompression) { /* D1-40, D1-41 */
 }
 
 /* Far more than a round keeps in memory, in requests that wait together. */
-TEST(batches_that_become_large_are_stored_in_their_order) {
+TEST_COSTLY(batches_that_become_large_are_stored_in_their_order) {
     enum { CALLS = 20, PARTS = 4 };
     static struct backend_append calls[CALLS];
     static struct backend_append_part parts[CALLS][PARTS];

@@ -34,7 +34,7 @@ static void *shrink_and_grow(void *arg) {
     return NULL;
 }
 
-TEST(health_checks_and_metrics_survive_a_topic_that_shrinks_and_is_deleted) {
+TEST_COSTLY(health_checks_and_metrics_survive_a_topic_that_shrinks_and_is_deleted) {
     struct rig rig;
     pthread_t thread;
     rig_open(&rig, test_dir(), false);

@@ -445,7 +445,7 @@ static void histories_run(struct model_faults faults) {
     CHECK(model.deleted_count > 20 * (int64_t)count);
 }
 
-TEST(table_histories_without_late_requests_are_right_for_older_gateways_at_every_moment) {
+TEST_COSTLY(table_histories_without_late_requests_are_right_for_older_gateways_at_every_moment) {
     histories_run((struct model_faults){.has_old_ones = true});
 }
 

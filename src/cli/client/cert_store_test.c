@@ -82,7 +82,7 @@ static void check_every_cut(struct cert_store store) {
     }
 }
 
-TEST(every_cut_of_a_store_is_refused) {
+TEST_COSTLY(every_cut_of_a_store_is_refused) {
     for (size_t i = 0; i < COUNT_OF(trust_stores); i++)
         check_every_cut(sample(trust_stores[i], NULL));
     check_every_cut(sample("root.jks", PASSWORD));
@@ -109,7 +109,7 @@ TEST(a_block_whose_first_line_is_commented_out_is_not_trusted) {
     }
 }
 
-TEST(with_the_password_every_changed_byte_of_jks_is_refused) {
+TEST_COSTLY(with_the_password_every_changed_byte_of_jks_is_refused) {
     const struct cert_store store = sample("root.jks", PASSWORD);
     for (int32_t i = 0; i < store.content.len; i++) {
         content[i] ^= 0x80;

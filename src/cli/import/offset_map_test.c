@@ -60,7 +60,7 @@ static void check_map(const struct map_model *m, const struct state_partition *p
     }
 }
 
-TEST(the_map_follows_random_plans_kills_and_cuts) {
+TEST_COSTLY(the_map_follows_random_plans_kills_and_cuts) {
     const char *folder = test_dir();
     for (uint64_t seed = 1; seed <= test_number("IMPORT_HISTORIES", 12); seed++) {
         struct map_model m = {.draws = {(unsigned short)seed, 1, 2}};

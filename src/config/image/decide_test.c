@@ -240,7 +240,7 @@ static void check_is_closed(enum image_entry entry, const char *given) {
         fail_msg("entry %d with %s: %s", entry, given, result);
 }
 
-TEST(no_start_of_the_image_drops_a_protection) {
+TEST_COSTLY(no_start_of_the_image_drops_a_protection) {
     static const char *const asked[] = {
         SASL_PORT,
         "\xef\xbb\xbfKAFKA_LISTENERS=\"sasl_ssl://:9094\"\r",
@@ -275,7 +275,7 @@ TEST(no_start_of_the_image_drops_a_protection) {
     }
 }
 
-TEST_OOM(a_lack_of_memory_opens_no_listener_of_the_image) {
+TEST_OOM_COSTLY(a_lack_of_memory_opens_no_listener_of_the_image) {
     check_is_closed(ENTRY_DEFAULT, NODE SASL_PORT VOLUME);
     check_is_closed(ENTRY_RUN, MOUNTED "listeners=SASL_PLAINTEXT://:1");
 }

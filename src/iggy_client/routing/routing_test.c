@@ -265,7 +265,7 @@ TEST(a_host_may_have_255_bytes_and_old_nodes_make_room_for_new_ones) {
     CHECK_TEXT(r.nodes[0].address.host, "h");
 }
 
-TEST(the_number_of_routes_is_limited) {
+TEST_COSTLY(the_number_of_routes_is_limited) {
     start(IGGY_NEWEST);
     name_primary(1, 1);
     for (uint64_t i = 1; i <= ROUTING_ROUTES_MAX; i++) {

@@ -369,12 +369,12 @@ static void history_run(uint64_t seed, uint32_t version) {
     routing_release(&world.routing);
 }
 
-TEST(random_histories_of_a_cluster_of_0_12) {
+TEST_COSTLY(random_histories_of_a_cluster_of_0_12) {
     for (uint64_t seed = 1; seed <= test_count(HISTORIES / 5, HISTORIES); seed++)
         history_run(seed, IGGY_NEWEST);
 }
 
-TEST(random_histories_of_a_cluster_of_0_11) {
+TEST_COSTLY(random_histories_of_a_cluster_of_0_11) {
     for (uint64_t seed = 1; seed <= test_count(HISTORIES / 5, HISTORIES); seed++)
         history_run(seed, IGGY_0_11);
 }

@@ -138,7 +138,7 @@ TEST(groups_times_and_the_number_of_records_limit_an_answer) {
     end();
 }
 
-TEST(a_cursor_of_another_start_or_older_than_what_is_kept_says_so) {
+TEST_COSTLY(a_cursor_of_another_start_or_older_than_what_is_kept_says_so) {
     struct iggy_get_metadata_changes_res res;
     begin();
     struct iggy_change_cursor old = newest(), other = old;
@@ -213,7 +213,7 @@ TEST(a_request_for_changes_that_makes_no_sense_is_refused) {
     end();
 }
 
-TEST(only_who_may_manage_servers_reads_changes) {
+TEST_COSTLY(only_who_may_manage_servers_reads_changes) {
     struct peer reader;
     struct iggy_login_res login;
     const struct iggy_create_user_req user = {.username = STR("alice"),
@@ -234,7 +234,7 @@ TEST(only_who_may_manage_servers_reads_changes) {
     end();
 }
 
-TEST(a_topic_that_an_acl_hides_is_in_no_change_and_no_state) {
+TEST_COSTLY(a_topic_that_an_acl_hides_is_in_no_change_and_no_state) {
     const struct iggy_create_user_req user = {
         .username = STR("follower"), .password = STR("secret"), .status = IGGY_USER_ACTIVE};
     const struct acl acls[] = {

@@ -150,7 +150,7 @@ TEST(a_0_11_client_that_goes_gives_its_partitions_to_the_others) {
     rig_stop(&rig);
 }
 
-TEST(who_may_only_poll_can_not_use_groups_but_ask_for_a_sync) {
+TEST_COSTLY(who_may_only_poll_can_not_use_groups_but_ask_for_a_sync) {
     struct rig rig;
     struct peer root, p;
     struct iggy_login_res res;

@@ -72,7 +72,7 @@ static void root_makes_shows_and_deletes(struct rig *rig, uint32_t version) {
     peer_close(&p);
 }
 
-TEST(root_makes_shows_and_deletes_users) {
+TEST_COSTLY(root_makes_shows_and_deletes_users) {
     struct rig rig;
     rig_start(&rig, 0, 0);
     for (size_t i = 0; i < COUNT_OF(versions); i++)
@@ -80,7 +80,7 @@ TEST(root_makes_shows_and_deletes_users) {
     rig_stop(&rig);
 }
 
-TEST(who_has_no_permission_sees_and_changes_only_oneself) {
+TEST_COSTLY(who_has_no_permission_sees_and_changes_only_oneself) {
     struct rig rig;
     struct peer root, p;
     struct iggy_get_user_res shown;
@@ -117,7 +117,7 @@ TEST(who_has_no_permission_sees_and_changes_only_oneself) {
     rig_stop(&rig);
 }
 
-TEST(permissions_count_at_once_and_end_with_the_user) {
+TEST_COSTLY(permissions_count_at_once_and_end_with_the_user) {
     struct rig rig;
     struct peer root, p;
     rig_start(&rig, 0, 0);
@@ -144,7 +144,7 @@ TEST(permissions_count_at_once_and_end_with_the_user) {
     rig_stop(&rig);
 }
 
-TEST(a_client_of_0_11_renames_and_deactivates_by_update_user) {
+TEST_COSTLY(a_client_of_0_11_renames_and_deactivates_by_update_user) {
     struct rig rig;
     struct peer p;
     rig_start(&rig, 0, 0);
@@ -183,7 +183,7 @@ static struct bytes options_of(uint8_t *room, const char *const *pairs) {
     return (struct bytes){room, (int32_t)(at - room)};
 }
 
-TEST(a_client_of_0_12_renames_and_deactivates_by_update_resource) {
+TEST_COSTLY(a_client_of_0_12_renames_and_deactivates_by_update_resource) {
     static const struct {
         const char *options[7];
         const char *reset[2];

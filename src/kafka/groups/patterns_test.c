@@ -291,7 +291,7 @@ TEST(an_unchecked_pattern_is_refused_when_it_is_matched) {
 }
 
 /* Each state of the automaton is another one, so that each byte costs as much as the pattern is long. */
-TEST(a_pattern_that_takes_too_long_is_refused_and_the_others_are_not) {
+TEST_COSTLY(a_pattern_that_takes_too_long_is_refused_and_the_others_are_not) {
     static char names[TOPICS_MAX][250];
     uint32_t seed = 1;
     rig_open("");

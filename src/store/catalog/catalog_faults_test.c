@@ -153,7 +153,7 @@ static size_t position_of(struct file_image image, const char *text) {
 
 /* ---- damage ---- */
 
-TEST(no_wrong_bit_in_the_catalog_undoes_a_change) {
+TEST_COSTLY(no_wrong_bit_in_the_catalog_undoes_a_change) {
     uint64_t random = test_number("CATALOG_SEED", 1);
     for (int round = 0; round < 2; round++) {
         const char *dir = log_dir();
@@ -183,7 +183,7 @@ TEST(a_wrong_bit_in_a_denial_refuses_the_start) {
     moment_release(&m);
 }
 
-TEST(a_log_without_its_last_change_refuses_the_start) {
+TEST_COSTLY(a_log_without_its_last_change_refuses_the_start) {
     const char *dir = log_dir();
     struct moment m = history(dir, true);
     struct file_image *wal = &m.files[AT_WAL];

@@ -154,7 +154,7 @@ static enum status meet(void *user, const struct store_offset *o) {
     return --w->left == 0 ? ST_AGAIN : ST_OK;
 }
 
-TEST(a_walk_in_pieces_meets_once_what_is_there_all_the_time) {
+TEST_COSTLY(a_walk_in_pieces_meets_once_what_is_there_all_the_time) {
     for (int round = 0; round < 200; round++) {
         struct offset_table t;
         struct pieces w = {0};

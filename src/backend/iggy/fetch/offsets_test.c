@@ -119,7 +119,7 @@ TEST(a_single_record_that_is_ahead_of_the_others_is_found) { /* D3-7 */
     }
 }
 
-TEST(a_search_by_time_reads_little_of_a_large_partition_whose_producer_is_ahead) { /* D3-7 */
+TEST_COSTLY(a_search_by_time_reads_little_of_a_large_partition_whose_producer_is_ahead) { /* D3-7 */
     static const int64_t aheads_ms[] = {0, 2000, HOUR_MS, 100 * HOUR_MS};
     enum { COUNT = 1000, GAP_AT = 400, GAP = 65536 };
     for (size_t a = 0; a < COUNT_OF(aheads_ms); a++) {

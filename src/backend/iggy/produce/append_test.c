@@ -109,7 +109,7 @@ TEST(batches_are_sent_and_answered_with_their_offset) {
 }
 
 /* The work pool converts large batches, several at the same time. The loop converts small ones. */
-TEST(batches_of_a_partition_are_sent_in_the_order_of_the_calls_whichever_is_converted_first) {
+TEST_COSTLY(batches_of_a_partition_are_sent_in_the_order_of_the_calls_whichever_is_converted_first) {
     enum { COUNT = 120 };
     static struct turn turns[COUNT];
     rig_open(&rig, (struct rig_options){0});

@@ -304,14 +304,14 @@ static void rounds_run(uint32_t version, bool has_outcomes) {
         round_run(version, (uint32_t)(first + i), has_outcomes);
 }
 
-TEST(acknowledged_batches_are_stored_by_0_11_whatever_the_server_does) {
+TEST_COSTLY(acknowledged_batches_are_stored_by_0_11_whatever_the_server_does) {
     rounds_run(IGGY_0_11, false);
 }
 
-TEST(retries_are_stored_once_by_0_11_if_every_outcome_is_known) {
+TEST_COSTLY(retries_are_stored_once_by_0_11_if_every_outcome_is_known) {
     rounds_run(IGGY_0_11, true);
 }
 
-TEST(acknowledged_batches_are_stored_by_0_12_whatever_the_server_does) {
+TEST_COSTLY(acknowledged_batches_are_stored_by_0_12_whatever_the_server_does) {
     rounds_run(IGGY_0_12_2, false);
 }

@@ -137,7 +137,7 @@ TEST(a_client_that_waits_for_each_response_has_no_record_gap) {
     check_no_gap();
 }
 
-TEST(a_record_gap_ends_at_its_limit) {
+TEST_COSTLY(a_record_gap_ends_at_its_limit) {
     static uint32_t values[GAP_RECORDS_MAX];
     struct arrival a;
     for (uint32_t i = 0; i < GAP_RECORDS_MAX; i++)

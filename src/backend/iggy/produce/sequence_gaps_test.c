@@ -247,7 +247,7 @@ TEST(a_failed_batch_that_is_not_sent_again_expires) {
     close_gaps();
 }
 
-TEST(a_new_gap_replaces_the_oldest_when_there_are_too_many) {
+TEST_COSTLY(a_new_gap_replaces_the_oldest_when_there_are_too_many) {
     struct sequence_gaps *g = open_gaps();
     for (int64_t id = 0; id < SEQUENCE_GAPS_MAX; id++)
         sequence_gaps_note(g, 1, ten_from(&n, id, 0, 10), false, now_ms);

@@ -34,7 +34,7 @@ TEST(a_head_ends_before_the_first_character_that_can_vary) {
     check_branches("(a)|(b)", "<some> <some> ");
 }
 
-TEST(the_branches_of_each_short_pattern_agree_with_regexec) {
+TEST_COSTLY(the_branches_of_each_short_pattern_agree_with_regexec) {
     static const char alphabet[] = "ab.*?|()[]\\^$";
     static const char *const names[] = {"a", "b", "aa", "ab", "ba", "aab", "a.", "|", "$", "]"};
     const int base = sizeof alphabet - 1;
