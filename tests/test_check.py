@@ -16,19 +16,15 @@ MARKS = {
 }
 MARKS |= dict.fromkeys(("compatibility", "layers", "manual", "size"), [NO_BUILD, pytest.mark.main])  # under a second each
 NAMES = sorted(path.name.removeprefix("check_") for path in ROOT.glob("tools/check_*"))
+CASES = [
+    *(pytest.param("check", one, id=one, marks=MARKS.get(one, NO_BUILD)) for one in NAMES),
+    pytest.param("check_lint", "--analyse-all", id="analyse-all", marks=[*MARKS["lint"], pytest.mark.release("tools")]),
+]
 
 
-@pytest.mark.parametrize("name", [pytest.param(one, marks=MARKS.get(one, NO_BUILD)) for one in NAMES])
-def test_check(name):
-    assert subprocess.call([ROOT / "tools/check", name]) == 0
-
-
-@NO_BUILD
-@pytest.mark.release("tools")
-@pytest.mark.idle
-@pytest.mark.needs("librdkafka", "standin")
-def test_the_path_analyser_finds_nothing_in_any_file():
-    assert subprocess.call([ROOT / "tools/check_lint", "--analyse-all"]) == 0
+@pytest.mark.parametrize(("tool", "argument"), CASES)
+def test_check(tool, argument):
+    assert subprocess.call([ROOT / "tools" / tool, argument]) == 0
 
 
 @NO_BUILD
