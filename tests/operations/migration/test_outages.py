@@ -12,6 +12,7 @@ from tests.operations.migration.sample_topics import ends, fill, noise, numbered
 from tests.support.gated import one_in
 from tests.support.kafka_cluster import KafkaCluster
 from tests.support.kafka_relay import KafkaRelay
+from tests.support.kwire import Conn
 from tests.support.migration import PATIENCE_S, Side, lines_with
 from tests.support.relay import port_of
 from tests.support.server import crash
@@ -206,17 +207,24 @@ def test_a_coordinator_that_is_named_and_then_missing_does_not_hang_the_import(w
 # ---- brokers of Kafka ----
 
 
+def commits(kafka, group):
+    """In a new cluster, the first commit of librdkafka's admin client can get no result."""
+    topics = [{"name": "orders", "parts": [{"p": 0, "off": 4, "epoch": -1, "meta": ""}]}]
+    with Conn(kafka.address(kafka.coordinator(group))) as conn:
+        response = conn.rq("OffsetCommit", 7, {"group": group, "gen": -1, "member": "", "topics": topics})
+    return response["topics"][0]["parts"][0]["err"] == 0
+
+
 @pytest.mark.parametrize("lost", one_in("upgrades", "partition", ["partition", "groups"]))
 def test_what_only_a_stopped_broker_has_is_unknown_until_it_is_back(whole, tmp_path, lost):
-    # No broker is killed here, and with a short session a slow one leaves the cluster too early.
-    settings = {"offsets.topic.replication.factor": 1 if lost == "groups" else 2, "broker.session.timeout.ms": 30_000}
+    settings = {"offsets.topic.replication.factor": 1 if lost == "groups" else 2}
     with KafkaCluster(tmp_path, count=2, settings=settings) as kafka:
         whole.source = Side(kafka.bootstrap)
         whole.source.create("orders")
         whole.source.write("orders", numbered(10))
         groups = ["shop", *(f"app-{number}" for number in range(6))]
         for group in groups:
-            whole.source.commit(group, ("orders", 0, 4))
+            wait_until(lambda group=group: commits(kafka, group), f"a commit of {group}", PATIENCE_S, pause=0.2)
 
         (away,) = {kafka.coordinator(group) for group in groups} - {kafka.coordinator("shop")}
         if lost == "partition":
