@@ -577,6 +577,18 @@ TEST(a_table_that_cannot_be_read_keeps_its_limit) { /* D12-9 */
     rig_close(&rig);
 }
 
+TEST(far_from_the_limit_few_commits_wait_for_a_read_that_fails) {
+    open_with(IGGY_0_11, 1);
+    fake_add_topic(&rig.server, "kafka", "wide", 1000);
+    fake_refuse(&rig.server, IGGY_CMD_poll_messages, IGGY_ERR_UNAUTHORIZED, FOR_EVER);
+
+    for (int i = 0; i < 100; i++)
+        CHECK_EQ(commit_one("g", "wide", 0, i), ST_OK); /* each may add 16 KB */
+    const int polls_count = fake_seen(&rig.server, IGGY_CMD_poll_messages);
+    CHECK(polls_count > 0 && polls_count < 20);
+    rig_close(&rig);
+}
+
 /* The server continues at this offset, and does not show the messages from there on. */
 static void set_end_of_offsets(uint64_t end) {
     fake_lock(&rig.server);

@@ -35,10 +35,13 @@ struct offsets_topic {
     struct topic_log_owner owner;
     struct topic_log *log; /* owned */
     _Atomic bool use_logged;
+    int64_t bytes_max; /* of the table */
 
-    _Atomic int64_t unread_bytes;   /* added_bytes of the commits that no commit's read has covered */
-    _Atomic int64_t appended_bytes; /* the share of them that the next such read will cover */
-    int64_t bytes_max;              /* of the table */
+    /* Running totals of the commits' added_bytes. Those that are not atomic need the log's lock. */
+    int64_t admitted_bytes;
+    _Atomic int64_t appended_bytes; /* of the commits that have ended */
+    int64_t tried_bytes;            /* appended_bytes at the start of the last read that has ended */
+    int64_t read_bytes;             /* the same for the last successful read */
 
     /* Only on the log's loop. Groups share a bucket, so that deleted groups need no memory. */
     bool foreign_logged;
@@ -176,7 +179,7 @@ struct topic_commit {
     bool is_covered;         /* a read has begun after this commit */
     enum status read_status; /* of that read */
     int64_t added_bytes;     /* to the table, at most */
-    int64_t read_bytes;      /* the share of unread_bytes that `read` covers */
+    int64_t read_bytes;      /* appended_bytes at the start of `read` */
     struct parts_lookup lookup;
     struct topic_log_call read;
     struct offsets_topic_append append;
@@ -263,7 +266,9 @@ static bool commit_admit(struct topic_commit *c, bool has_just_read) {
     struct offsets_topic *topic = c->loop->bridge->offsets_topic;
     const struct offsets_table *table = topic_log_lock(topic->log);
     const int64_t free_bytes = topic->bytes_max - table->bytes;
-    const int64_t unread_bytes = atomic_load(&topic->unread_bytes);
+    const int64_t unread_bytes = topic->admitted_bytes - topic->read_bytes;
+    const int64_t untried_bytes = topic->admitted_bytes - topic->tried_bytes;
+    assert(untried_bytes >= 0 && untried_bytes <= unread_bytes);
 
     enum status refusal = ST_OK;
     if (c->read_status && unread_bytes >= free_bytes)
@@ -274,10 +279,10 @@ static bool commit_admit(struct topic_commit *c, bool has_just_read) {
 
     /* Far from the limit, one read is enough for all commits that have waited for it. */
     const int64_t unread_max = MAX(UNREAD_BYTES_MAX, c->is_covered ? free_bytes / FREE_SHARE : 0);
-    const bool is_admitted =
-        c->added_bytes == 0 || has_just_read || c->read_status || unread_bytes < MIN(free_bytes, unread_max);
+    const bool is_admitted = c->added_bytes == 0 || has_just_read || c->read_status ||
+                             (unread_bytes < free_bytes && untried_bytes < unread_max);
     if (is_admitted)
-        atomic_fetch_add(&topic->unread_bytes, c->added_bytes);
+        topic->admitted_bytes += c->added_bytes;
     topic_log_unlock(topic->log);
     return is_admitted;
 }
@@ -291,7 +296,7 @@ static void commit_read(struct topic_commit *c) {
         container_of(l, struct topic_commit, link)->is_covered = true;
 
     c->is_ready = false;
-    c->read_bytes = atomic_exchange(&topic->appended_bytes, 0);
+    c->read_bytes = atomic_load(&topic->appended_bytes);
     topic_log_read_start(topic->log, &c->read,
                          MIN(c->call->deadline_ms, loop_now_ms(c->loop->loop) + COMMIT_READ_MS),
                          commit_on_read);
@@ -322,10 +327,11 @@ static void commit_on_read(struct op *op) {
     }
 
     struct offsets_topic *topic = c->loop->bridge->offsets_topic;
-    if (op->status)
-        atomic_fetch_add(&topic->appended_bytes, c->read_bytes); /* left for the next read */
-    else
-        atomic_fetch_sub(&topic->unread_bytes, c->read_bytes);
+    topic_log_lock(topic->log);
+    topic->tried_bytes = MAX(topic->tried_bytes, c->read_bytes);
+    if (!op->status)
+        topic->read_bytes = MAX(topic->read_bytes, c->read_bytes);
+    topic_log_unlock(topic->log);
 
     c->is_ready = true;
     commits_advance(commits, true);
