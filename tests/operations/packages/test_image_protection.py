@@ -58,7 +58,8 @@ def combinations():
         (protection, command, own, log), names = zip(*row, strict=True)
         is_sample = (own, log) == ((protection + command + 1) % 3, (protection // 3 + command) % 3)
         is_in_all = is_sample and command in (0, 1 + protection % (len(COMMANDS) - 1))
-        yield pytest.param(*names, marks=[] if is_in_all else [pytest.mark.release("packages" if is_sample else "operations")])
+        later = pytest.mark.release("packages", builds=["release", "asan"]) if is_sample else pytest.mark.release
+        yield pytest.param(*names, marks=[] if is_in_all else later)
 
 
 def creates_a_topic(port, has_tls):

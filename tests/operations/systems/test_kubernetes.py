@@ -119,7 +119,7 @@ def test_the_usual_values_reach_pods_and_services(cluster):
 
 @pytest.mark.parametrize("values", [EMBEDDED, IGGY | {"external": {"domain": "kafka.example", "insecure": True}}], ids=["embedded", "iggy"])
 @pytest.mark.parametrize("option", ["--reuse-values", "--reset-values"])
-@pytest.mark.parametrize("release", one_in("packages", RELEASES[-1], RELEASES))
+@pytest.mark.parametrize("release", one_in("packages", RELEASES[-1], RELEASES, pytest.mark.release("systems")))
 def test_an_upgrade_of_the_released_chart_makes_only_the_known_changes_and_can_be_rolled_back(cluster, values, option, release):
     def state(*additions):
         """Without these variables, volumes and mounts, which the pod must have."""
@@ -139,7 +139,7 @@ def test_an_upgrade_of_the_released_chart_makes_only_the_known_changes_and_can_b
 
     helm(cluster, f"upgrade kafka {CHART} {option}", values | {"image": {"repository": "gateway", "tag": "new"}})
     password_file = [] if values is EMBEDDED else ["CHART_IGGY_PASSWORD_FILE", "chart-iggy-password"]
-    additions = [] if release == "bc2fb807" else ["CHART_POD_IPS", *password_file]
+    additions = ["CHART_POD_IPS", *password_file] if release in ("505e5669", "eb1382ec") else []
     assert state(*additions) == before.replace("gateway:old", "gateway:new") != before
     cluster.run("helm rollback kafka")
     assert state() == before
@@ -149,7 +149,7 @@ def test_an_upgrade_of_the_released_chart_makes_only_the_known_changes_and_can_b
     assert template_of(cluster)["spec"]["securityContext"] == context | {"runAsUser": 1234}
 
 
-@pytest.mark.parametrize("release", one_in("packages", RELEASES[-1], ["8c11f9c", *RELEASES]))
+@pytest.mark.parametrize("release", one_in("packages", RELEASES[-1], ["8c11f9c", *RELEASES], pytest.mark.release("systems")))
 def test_the_manifests_apply_over_those_of_a_release(cluster, release):
     cluster.run(f"git -C '{ROOT}' show {release}:contrib/kubernetes.yaml | kubectl apply -f -")
     pods_of(cluster, 3)

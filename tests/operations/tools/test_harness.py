@@ -134,6 +134,11 @@ def test_each_run_outside_the_gates_is_in_one_group_and_a_part_can_run_alone(run
     assert " ".join(line.rpartition(".")[2] for line in done.stdout.splitlines()) == LISTED[names]
 
 
+def test_a_pattern_that_is_the_name_of_a_group_gets_a_note(run):
+    done, _ = run("def test_faults(): pass", "--list faults")
+    assert done.returncode == 0 and "./test --release faults" in done.stderr
+
+
 def test_pytest_takes_quick_as_a_name_of_the_tier_main(run):
     done, begun = run(SAMPLES, "--tier quick", program="tests/pytest")
     assert (done.returncode, ", ".join(begun)) == (0, SELECTIONS[""])

@@ -8,6 +8,7 @@ import warnings
 import pytest
 
 from tests import TESTS
+from tests.support import effort
 from tests.support.builds import binary
 from tests.support.gated import in_packages_for, one_in
 
@@ -98,4 +99,5 @@ def test_random_seeds_find_nothing(options, seconds):
 
     for line in finds_nothing("--seconds", seconds, "--all", *options).splitlines():
         if "the simulated volume is used" in line:
+            assert effort.tier() == "long", line  # a gate must have the real file system
             warnings.warn(line, stacklevel=1)

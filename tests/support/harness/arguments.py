@@ -8,8 +8,8 @@ from tests.support import effort
 PURPOSE = """\
 Builds, installs and runs the tests of one tier. A tool that cannot be installed is a failure.
 
-Without an option: the unit tests, and the main job on both backends. That installs libraries with apt, and
-Python's clients with pip."""
+Without an option: the short unit tests, and the main job on both backends. That installs libraries with apt,
+and Python's clients with pip."""
 
 
 def parse(arguments):

@@ -72,6 +72,8 @@ def plan(items, options):
         if not found:
             command = "./test" if tier == "main" else f"./test --{tier}"
             sys.exit(f"./test: no test of {command} is named {name}; {command} --list prints the names")
+        if pattern in (*gates.GATES, *gates.GROUPS, "long") and pattern != tier:
+            print(f"Here {name} is only a pattern for names. The whole of it is: {gates.command(name)}", file=sys.stderr)
 
         for item, run in found:
             patterns, tests = steps[run.tier, run.part]

@@ -20,6 +20,11 @@ GROUPS = {
 UNGATED_REASONS = ("virtual machine", "another compiler", "hours")
 
 
+def command(name: str) -> str:
+    """The command that runs a tier, a gate or a group."""
+    return f"./test --{name}" if name in tiers.TIERS else f"./test --release {name}"
+
+
 def is_gate(run: tiers.Run) -> bool:
     return (run.part or run.tier) in GATES
 

@@ -6,8 +6,7 @@ import subprocess
 import pytest
 
 from tests import ROOT
-from tests.support.harness.gates import GATES, GROUPS
-from tests.support.harness.tiers import TIERS
+from tests.support.harness.gates import GATES, GROUPS, command
 
 RECORD = ".ci/passed"
 NAMES = (*GATES, *GROUPS)
@@ -50,7 +49,5 @@ def report() -> str:
             text = f"passed on {commits[name]}, which is not in this history"
         else:
             text = f"passed on {commits[name]}; commits since then: {ages[name]}"
-
-        option = name if name in TIERS else f"release {name}"
-        lines.append(f"./test --{option:20} # {'gate' if name in GATES else 'group'}: {text}")
+        lines.append(f"{command(name):29} # {'gate' if name in GATES else 'group'}: {text}")
     return "\n".join(lines)
