@@ -122,7 +122,9 @@ def pytest_command(tier, part, patterns, tests, phase, options):
         command += [f"--numprocesses={min(WORKERS, len(tests))}"]
     if tier in tiers.ON_REQUEST:
         command += ["-vv"]
-    return [*command, *sorted({item.path for item in tests})]
+
+    # The time budget of the tier long depends on the tests of all phases.
+    return [*command, *sorted({item.path for item in tests if tier == "long" or schedule.phase(item) == phase})]
 
 
 def run_phases(title, commands, costs):

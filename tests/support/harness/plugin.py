@@ -3,6 +3,7 @@
 import gc
 import os
 import random
+from collections.abc import Generator
 
 import pytest
 
@@ -40,6 +41,17 @@ def pytest_configure(config):
 def pytest_sessionstart(session):
     if session.config.option.tier == "apache" and apache.is_given():
         versions.headline()  # asks the server, so that the workers inherit its version
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Modules and tests live until the end, so the garbage collector need not visit them after each file."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 def share_time(config, items):
