@@ -19,6 +19,7 @@ NAMES = sorted(path.name.removeprefix("check_") for path in ROOT.glob("tools/che
 CASES = [
     *(pytest.param("check", one, id=one, marks=MARKS.get(one, NO_BUILD)) for one in NAMES),
     pytest.param("check_lint", "--analyse-all", id="analyse-all", marks=[*MARKS["lint"], pytest.mark.release("tools")]),
+    pytest.param("check_cppcheck", "--analyse-all", id="cppcheck-all", marks=[NO_BUILD, pytest.mark.release("packages")]),
 ]
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from tests import ROOT
 
-pytestmark = pytest.mark.build(None)
+pytestmark = [pytest.mark.build(None), pytest.mark.release("packages")]
 
 CHECK = ROOT / "tools/check_lint"
 CRATE = {"tests/crate/Cargo.toml": '[package]\nname = "planted"\nversion = "0.1.0"\nedition = "2024"\n'}
@@ -96,21 +96,22 @@ def test_a_c_file_is_checked_again_after_a_change_of_a_header_or_a_comment(lint,
         assert status == 1 and "src/x.c" in text
 
 
-def test_only_the_path_analyser_leaves_out_files_that_have_not_changed(lint, tmp_path):
-    def git(*words):
-        identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"]
-        return subprocess.check_output(["git", *identity, *words], cwd=tmp_path, text=True)
+def commit_all(folder):
+    """Returns the line for .ci/passed."""
+    git = ["git", "-C", folder, "-c", "user.name=test", "-c", "user.email=test@example.com"]
+    for words in (["init"], ["add", "."], ["commit", "-m", "first"]):
+        subprocess.run([*git, *words], check=True)
+    return "all " + subprocess.check_output([*git, "rev-parse", "HEAD"], text=True)
 
+
+def test_only_the_path_analyser_leaves_out_files_that_have_not_changed(lint, tmp_path):
     def blamed(files, *arguments):
         return sorted(set(re.findall(r"src/(\w+\.[ch]):\d+:\d+: error", lint(files, *arguments)[1])))
 
     old = {"src/old.c": FAULTY["src/x_test.c"], "src/old.h": FAULTY["src/x.h"]}
     assert blamed(old) == ["old.c", "old.h"]  # without a history, all files count as changed
-    git("init")
-    git("add", ".")
-    git("commit", "-m", "first")
 
-    new = {"src/new.c": FAULTY["src/x_test.c"], ".ci/passed": "all " + git("rev-parse", "HEAD")}
+    new = {"src/new.c": FAULTY["src/x_test.c"], ".ci/passed": commit_all(tmp_path)}
     assert blamed(new) == ["new.c", "old.h"]
     assert blamed({}, "src/old.c") == ["old.c"]
     assert blamed({}, "--analyse-all") == blamed({".clang-tidy": ""}) == ["new.c", "old.c", "old.h"]
@@ -123,6 +124,26 @@ def test_cppcheck_notices_a_changed_header_and_repeats_its_finding(tmp_path):
     for divisor, status in [(1, 0), (0, 1), (0, 1), (1, 0)]:
         (tmp_path / "src/n.h").write_text(f"#define N {divisor}\n")
         assert subprocess.run([CHECK.with_name("check_cppcheck"), tmp_path]).returncode == status
+
+
+def test_cppcheck_leaves_out_unchanged_files_unless_it_analyses_all(tmp_path):
+    def blamed(*options):
+        done = subprocess.run([CHECK.with_name("check_cppcheck"), *options, tmp_path], capture_output=True, text=True)
+        names = sorted(set(re.findall(r"src/(\w+)\.c:", done.stderr)))
+        assert done.returncode == bool(names)
+        return names
+
+    for folder in ("src", ".ci"):
+        (tmp_path / folder).mkdir()
+    for name in "abc":
+        (tmp_path / f"src/{name}.c").write_text("int x(int a) { return a / 0; }\n")
+    (tmp_path / ".ci/passed").write_text(commit_all(tmp_path))
+    assert blamed() == []
+
+    (tmp_path / "src/a.c").write_text("int y(int a) { return a / 0; }\n")
+    (tmp_path / "src/b.h").touch()
+    assert blamed() == ["a", "b"]
+    assert blamed("--analyse-all") == ["a", "b", "c"]
 
 
 def test_tests_get_no_type_checker(lint):
