@@ -2,7 +2,7 @@
 
 On the bridge, ./test --all leaves out how members share partitions: the same code does that on every
 backend, and groups/ tries it on the bridge too. It also leaves out the wrappers of librdkafka.
-With protocol 0.11 it has only MAIN_CLIENTS, and the gate packages has all."""
+On the bridge it has only MAIN_CLIENTS, and the gate packages has all."""
 
 import subprocess
 import sys
@@ -28,12 +28,13 @@ def run(module, *arguments):
     "server",
     [
         *("embedded", "bridge-0.11", "gateways-cluster"),
+        pytest.param("gateways-cluster", id="gateways-cluster-all", marks=pytest.mark.release("packages")),
         *(pytest.param(one, marks=pytest.mark.release) for one in ("kafka", "bridge-0.12.2")),
         *(pytest.param(one, marks=[pytest.mark.apache, pytest.mark.alone]) for one in ("bridge-apache", "bridge-apache-cluster")),
     ],
 )
 def test_clients(server):
-    fewer = [MAIN_CLIENTS] if server == "bridge-0.11" else ["--no-wrappers"]
+    fewer = ["--no-wrappers"] if server == "embedded" else [MAIN_CLIENTS]
     assert run("matrix.compare", "--on", server, *(fewer if effort.tier() == "all" else [])) == 0
 
 
@@ -51,7 +52,7 @@ def test_every_scenario(server):
 @pytest.mark.parametrize(
     "server",
     [
-        "embedded",
+        pytest.param("embedded", marks=pytest.mark.release("packages")),
         *(pytest.param(one, marks=pytest.mark.release) for one in ("kafka", "bridge-0.11", "bridge-0.12", "gateways-cluster")),
     ],
 )

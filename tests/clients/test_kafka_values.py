@@ -11,7 +11,7 @@ from tests.support.command_line import run
 from tests.support.kafka_cluster import JAVA
 from tests.support.peers import need
 
-pytestmark = pytest.mark.needs("kafka")
+pytestmark = [pytest.mark.needs("kafka"), pytest.mark.release("packages")]
 
 BROKER = {
     "process.roles": "broker",

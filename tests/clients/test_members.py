@@ -58,6 +58,7 @@ def many_members(protocol):
             yield server, members
 
 
+@pytest.mark.release("packages")
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 def test_ten_thousand_members_keep_their_groups(protocol):
     """Every member sends two heartbeats, beside producers and consumers."""

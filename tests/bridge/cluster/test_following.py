@@ -19,7 +19,7 @@ from tests.support.steady import IDEMPOTENT, LIBRARIES, OLD_LIBRARIES, Steady
 from tests.support.wait import wait_until
 
 KINDS = [
-    "cluster",
+    pytest.param("cluster", marks=pytest.mark.release("packages")),
     pytest.param("0.11", marks=pytest.mark.release),
     pytest.param("apache-cluster", marks=[pytest.mark.apache, pytest.mark.alone]),
 ]

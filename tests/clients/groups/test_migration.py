@@ -19,7 +19,7 @@ PLANS = {
 }
 
 
-QUICK = {"java-4.4.cooperative", "confluent-kafka-python.eager"}
+GATED = {"confluent-kafka-python.eager": [], "java-4.4.cooperative": pytest.mark.release("packages")}
 
 
 @pytest.fixture(scope="module")
@@ -33,7 +33,7 @@ def outcomes(request, tmp_path_factory):
     return groups.outcomes
 
 
-@pytest.mark.parametrize("name", [pytest.param(name, marks=[] if name in QUICK else [pytest.mark.release]) for name in PLANS])
+@pytest.mark.parametrize("name", [pytest.param(name, marks=GATED.get(name, pytest.mark.release)) for name in PLANS])
 def test_a_group_changes_its_protocol_while_it_reads_and_nothing_is_skipped(name, outcomes):
     if outcomes[name]:
         pytest.fail(outcomes[name])

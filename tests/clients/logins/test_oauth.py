@@ -67,7 +67,12 @@ def total(metrics, name):
 
 @pytest.mark.parametrize(
     "kind",
-    ["embedded", "0.11", pytest.param("kafka", marks=pytest.mark.release), pytest.param("apache", marks=pytest.mark.apache)],
+    [
+        "embedded",
+        pytest.param("0.11", marks=pytest.mark.release("packages")),
+        pytest.param("kafka", marks=pytest.mark.release),
+        pytest.param("apache", marks=pytest.mark.apache),
+    ],
 )
 @pytest.mark.protocol_0_11
 def test_clients_work_through_three_token_lifetimes_and_a_key_rotation(kind, authority, tmp_path, monkeypatch):

@@ -15,6 +15,7 @@ from confluent_kafka import ConsumerGroupState
 
 from tests.support.builds import binary
 from tests.support.deployment import deployment
+from tests.support.gated import one_in
 from tests.support.migration import Side
 from tests.support.records import pack, unpack
 from tests.support.server import environment
@@ -94,7 +95,7 @@ def agrees(difference, code, ours, their_code, theirs):
     return their_code == 1 if code == 2 else their_code == code and lines_of(ours) == lines_of(theirs)
 
 
-@pytest.mark.parametrize("place", ["embedded", "bridge", pytest.param("kafka", marks=pytest.mark.release)])
+@pytest.mark.parametrize("place", ["embedded", *one_in("packages", "bridge", ["bridge", "kafka"])])
 def test_each_command_line_does_what_kafkas_tool_does(jvm, place, tmp_path, monkeypatch):
     heartbeats = "group.consumer.min.heartbeat.interval.ms=500\ngroup.consumer.heartbeat.interval.ms=500"
     monkeypatch.setenv("KEXTRA", f"offsets.topic.num.partitions=1\n{heartbeats}")

@@ -9,7 +9,7 @@ import pytest
 
 from tests import ROOT
 
-pytestmark = pytest.mark.build(None)
+pytestmark = [pytest.mark.build(None), pytest.mark.release("packages")]
 
 
 def configure(folder, *options, **variables):

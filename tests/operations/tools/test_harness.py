@@ -14,7 +14,7 @@ from tests.support.apache import VERSION_VARIABLE
 from tests.support.harness import gates, rotation
 from tests.support.harness.schedule import Budget
 
-pytestmark = pytest.mark.build(None)
+pytestmark = [pytest.mark.build(None), pytest.mark.release("packages")]
 
 HEAD = """
 import os, pytest

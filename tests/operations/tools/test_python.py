@@ -14,7 +14,7 @@ import pytest
 from tests import TESTS
 from tests.support.harness.wheels import NO_WHEEL_STATUS
 
-pytestmark = pytest.mark.build(None)
+pytestmark = [pytest.mark.build(None), pytest.mark.release("packages")]
 
 FITTING, FOREIGN = "apache_iggy-1.0-py3-none-any.whl", "apache_iggy-1.0-cp39-cp39-win32.whl"
 SOURCES = "apache_iggy-1.0.tar.gz"

@@ -18,6 +18,7 @@ def commands_in(rows):
 
 
 @pytest.mark.build(None)
+@pytest.mark.release("packages")
 def test_kafkas_codec_writes_the_recorded_messages():
     recorded = record_kafka.record(record_kafka.our_apis())
     stale = [name for name, lines in recorded.items() if lines != read(GOLDEN / name)]

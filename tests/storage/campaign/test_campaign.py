@@ -16,7 +16,6 @@ pytestmark = pytest.mark.slow
 
 SEEDS = "1-24"
 REPAIR_SEEDS = "206,221"
-SHIPPED = pytest.mark.build("release", reason="the program without assertions must survive the faults too")
 
 
 def campaign(*options):
@@ -38,7 +37,7 @@ def finds_nothing(*options):
     [
         "1-6",
         pytest.param("7-12", marks=pytest.mark.release(builds=["asan"])),
-        pytest.param("13-18", marks=SHIPPED),
+        pytest.param("13-18", marks=pytest.mark.release("packages")),
         pytest.param("19-24", marks=pytest.mark.release),
     ],
 )

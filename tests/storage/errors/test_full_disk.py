@@ -127,7 +127,7 @@ WAYS = {
 
 
 @pytest.mark.parametrize("way", WAYS)
-@pytest.mark.parametrize("kind", DISKS)
+@pytest.mark.parametrize("kind", ["tmpfs", pytest.param("no-inodes", marks=pytest.mark.release("packages")), *REAL])
 def test_each_way_makes_room_again_and_again(full, kind, way):
     server = full(kind, iggy=way.startswith("iggy"))
     for end in (None, None, "stop", "kill"):
