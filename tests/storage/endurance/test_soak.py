@@ -16,8 +16,9 @@ CLIENT = "confluent-kafka-python"
 LIMITS = {"SEGMENT_BYTES": "4MiB", "RETENTION_BYTES": "16MiB"}  # for each partition; small, so that the size on disk is soon steady
 
 
+# The first third of the samples must span two retention checks. Before those, the disk still fills up.
 @pytest.mark.parametrize(
-    (), [pytest.param(id="at-length", marks=pytest.mark.long(12)), pytest.param(id="briefly", marks=in_packages_for(180))]
+    (), [pytest.param(id="at-length", marks=pytest.mark.long(12)), pytest.param(id="briefly", marks=in_packages_for(540))]
 )
 @pytest.mark.alone
 @pytest.mark.needs("iggy_python")
