@@ -1,8 +1,8 @@
 """All clients see what was recorded on Apache Kafka (matrix/), and their own test suites pass (suites/).
 
-On the bridge, ./test --all leaves out how members share partitions: the same code does that on every
-backend, and groups/ tries it on the bridge too. It also leaves out the wrappers of librdkafka.
-On the bridge it has only MAIN_CLIENTS, and the gate packages has all."""
+./test --all leaves out the wrappers of librdkafka. On the bridge it has only MAIN_CLIENTS, and leaves out how
+members share partitions: the same code does that on every backend, and groups/ tries it on the bridge too.
+The gate packages has all clients."""
 
 import subprocess
 import sys
@@ -14,6 +14,7 @@ from tests.support.gated import one_in
 
 CURRENT = pytest.mark.needs("java", "node", "go", "rust", "c")
 OLD = pytest.mark.needs("java", "old_confluent", "old_python")
+WRAPPERS = pytest.mark.needs("node_confluent")
 MAIN_CLIENTS = r"^(java-4\.4|confluent-kafka-python|franz-go|kcat)$"
 
 pytestmark = pytest.mark.slow
@@ -28,7 +29,7 @@ def run(module, *arguments):
     "server",
     [
         *("embedded", "bridge-0.11", "gateways-cluster"),
-        pytest.param("gateways-cluster", id="gateways-cluster-all", marks=pytest.mark.release("packages")),
+        pytest.param("gateways-cluster", id="gateways-cluster-all", marks=[pytest.mark.release("packages"), WRAPPERS]),
         *(pytest.param(one, marks=pytest.mark.release) for one in ("kafka", "bridge-0.12.2")),
         *(pytest.param(one, marks=[pytest.mark.apache, pytest.mark.alone]) for one in ("bridge-apache", "bridge-apache-cluster")),
     ],
@@ -39,7 +40,7 @@ def test_clients(server):
 
 
 @CURRENT
-@pytest.mark.needs("node_confluent")
+@WRAPPERS
 @pytest.mark.parametrize(
     "server",
     one_in("packages", "bridge-0.11", ["embedded", "bridge-0.11", "bridge-0.12", "bridge-cluster", "gateways-cluster"]),

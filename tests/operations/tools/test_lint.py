@@ -129,21 +129,22 @@ def test_cppcheck_notices_a_changed_header_and_repeats_its_finding(tmp_path):
 def test_cppcheck_leaves_out_unchanged_files_unless_it_analyses_all(tmp_path):
     def blamed(*options):
         done = subprocess.run([CHECK.with_name("check_cppcheck"), *options, tmp_path], capture_output=True, text=True)
-        names = sorted(set(re.findall(r"src/(\w+)\.c:", done.stderr)))
+        names = sorted(set(re.findall(r"src/(\w+)\.cc?:", done.stderr)))
         assert done.returncode == bool(names)
         return names
 
     for folder in ("src", ".ci"):
         (tmp_path / folder).mkdir()
-    for name in "abc":
-        (tmp_path / f"src/{name}.c").write_text("int x(int a) { return a / 0; }\n")
+    for name in ("a.c", "b.c", "c.cc", "d.c"):
+        (tmp_path / "src" / name).write_text("int x(int a) { return a / 0; }\n")
     (tmp_path / ".ci/passed").write_text(commit_all(tmp_path))
     assert blamed() == []
 
     (tmp_path / "src/a.c").write_text("int y(int a) { return a / 0; }\n")
     (tmp_path / "src/b.h").touch()
-    assert blamed() == ["a", "b"]
-    assert blamed("--analyse-all") == ["a", "b", "c"]
+    (tmp_path / "src/c.h").touch()
+    assert blamed() == ["a", "b", "c"]
+    assert blamed("--analyse-all") == ["a", "b", "c", "d"]
 
 
 def test_tests_get_no_type_checker(lint):
