@@ -52,10 +52,7 @@ def test_every_scenario(server):
 @OLD
 @pytest.mark.parametrize(
     "server",
-    [
-        pytest.param("embedded", marks=pytest.mark.release("packages")),
-        *(pytest.param(one, marks=pytest.mark.release) for one in ("kafka", "bridge-0.11", "bridge-0.12", "gateways-cluster")),
-    ],
+    one_in("packages", "embedded", ["embedded", "kafka", "bridge-0.11", "bridge-0.12", "gateways-cluster"]),
 )
 def test_old(server):
     assert run("matrix.compare", "--on", server, "--old", "--all") == 0
