@@ -9,6 +9,7 @@
 #include "backend/iggy/topics/topic_changes.h"
 #include "backend/iggy/topics/topics.h"
 #include "base/logging.h"
+#include "net/loop.h"
 
 struct growth {
     struct change change;
@@ -53,11 +54,15 @@ static void grow_on_counted(struct op *op) {
     change_send_update(&g->change, grow_on_corrected);
 }
 
-/* The request had no answer. If the partitions do not exist, Iggy may still add them. */
+/*
+ * The request had no answer. If the partitions do not exist, Iggy may still add them. Those that are seen after
+ * the deadline, as after a pause of this process, may be the work of the turn's next holder.
+ */
 static void grow_on_checked(struct op *op) {
     struct growth *g = container_of(op, struct growth, change.lookup.op);
     const struct topic_facts *now = op->status ? &g->before : &g->change.lookup.metadata->facts;
-    const bool has_grown = uuid_equal(&now->id, &g->before.id) &&
+    const bool is_in_time = loop_now_ms(op->loop) < g->change.deadline_ms;
+    const bool has_grown = is_in_time && uuid_equal(&now->id, &g->before.id) &&
                            now->partitions_count >= (uint32_t)growth_part(g)->partitions_count;
     if (has_grown)
         log_line(LOG_INFO, "iggy", g->change.kind->log_text, LSTR("topic", g->change.part->topic));

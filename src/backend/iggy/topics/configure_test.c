@@ -1,7 +1,12 @@
 #include <limits.h>
+#include <unistd.h>
 
 #include "backend/iggy/testing/bridge_rig_test.h"
+#include "backend/iggy/testing/fake_log_test.h"
+#include "base/clock.h"
 #include "iggy/errors.h"
+#include "net/loop.h"
+#include "net/timer.h"
 #include "testing/test.h"
 
 static struct bridge_rig rig;
@@ -226,5 +231,52 @@ TEST(a_repeated_growth_keeps_a_limit_that_was_changed_between_its_attempts) {
     turn_end(&turn);
     CHECK_EQ(part.status, ST_OK);
     CHECK(setting_is("t", "retention.bytes", "-1"));
+    rig_close(&rig);
+}
+
+static void start_short_growth(struct backend *b, struct turn *turn) {
+    turn->grow.deadline_ms = clock_ms() + 5000;
+    backend_grow(b, &turn->grow);
+}
+
+struct stall {
+    struct timer timer;
+    int64_t until_ms;
+};
+
+/* A loop polls after its timers. So it reads these answers before it sees that a deadline has passed. */
+static void stall_on_timer(struct timer *timer) {
+    fake_let_go(&rig.server);
+    while (clock_ms() <= container_of(timer, struct stall, timer)->until_ms)
+        usleep(10000);
+}
+
+static void stall_begin(struct bridge_loop *l, void *arg) {
+    struct stall *stall = arg;
+    CHECK_EQ(timer_set(loop_timers(l->loop), &stall->timer, stall_on_timer, 0), ST_OK);
+}
+
+TEST_COSTLY(partitions_that_are_seen_after_the_deadline_do_not_confirm_a_lost_request) { /* D8-3 */
+    struct backend_grow_part part = {.topic = STR("t"), .partitions_count = 8};
+    struct turn turn = {.grow = {.parts = &part, .parts_count = 1}};
+    rig_open(&rig, (struct rig_options){.version = IGGY_0_11});
+    make("t", 2, NULL, 0);
+
+    fake_hold(&rig.server, IGGY_CMD_create_partitions);
+    turn_begin(&rig, 0, &turn, start_short_growth);
+    fake_expect(&rig.server, IGGY_CMD_create_partitions, 1);
+
+    const int lookups_count = fake_seen(&rig.server, IGGY_CMD_get_topic);
+    fake_lock(&rig.server);
+    rig.server.hold = IGGY_CMD_get_topic;
+    fake_decide(&rig.server, 0, FAKE_UNHEARD, 0);
+    fake_unlock(&rig.server);
+    fake_hang_up_all(&rig.server);
+    fake_expect(&rig.server, IGGY_CMD_get_topic, lookups_count + 1);
+
+    struct stall stall = {.until_ms = turn.grow.deadline_ms + 10};
+    rig_run(&rig, stall_begin, &stall);
+    turn_end(&turn);
+    CHECK_EQ(part.status, ST_TIMED_OUT);
     rig_close(&rig);
 }
