@@ -134,6 +134,7 @@ class Apache:
         self.hosts = hosts or [None] * nodes
         self.ca, self.certificate = (tls.ca, tls.issue()) if tls else (None, None)
         self.inbox = 1024  # messages that can wait in a node; only for 0.9.0-edge.5, whose default this is
+        self.niceness = 0  # added to that of the test; without root, nice ignores a negative one
         self.program, self.folder, self.nodes, self.cleaner = program(), Path(folder), range(nodes), cleaner
         self.processes = {}
         self.away = set(self.nodes)  # not started, or ended or paused by the test
@@ -178,7 +179,7 @@ class Apache:
             environment |= ALLOCATOR
 
         with (self.folder / f"node-{node}.log").open("ab") as log, on(self.hosts[node]):
-            command = with_all_open_files([self.program, f"--replica-id={node}"])
+            command = with_all_open_files(["nice", f"-n{self.niceness}", self.program, f"--replica-id={node}"])
             return subprocess.Popen(command, stdout=log, stderr=log, cwd=self.folder, env=environment)
 
     def _listens(self, node):

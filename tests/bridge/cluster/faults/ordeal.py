@@ -275,6 +275,7 @@ def ordeal(kind, folder, seed, ballast=20_000, names=blows.TOPICS, make=Ordeal, 
         gateways.server.settings["IGGY_LISTEN_VERSIONS"] = "any"  # the audit speaks protocol 0.11
     elif kind == "apache-cluster":
         gateways.server.inbox = 65_536  # a node never gets back the writes that a full inbox drops
+        gateways.server.niceness = -10  # beside JVMs that start, a leader that checks logins misses its heartbeats
 
     # The pool ends last, because its threads may wait for a paused gateway.
     with ThreadPoolExecutor(12) as pool, gateways, contextlib.ExitStack() as stack:
