@@ -1,6 +1,7 @@
 """The console's numbers and records equal what librdkafka sees, on each backend."""
 
 import base64
+import itertools
 import random
 import time
 
@@ -318,8 +319,11 @@ def test_gaps_of_compaction_are_crossed_and_the_plot_counts_every_record():
         )
         kafka.send("t", [{"key": str(min(n, 3000)), "value": "v"} for n in range(12_000)], "lz4")
 
+        # Each attempt rolls the segment with a new key. It has no digit, which the search below could find.
+        lengths = itertools.count(1)
+
         def is_compacted():
-            produce(conn, [("t", 0, batch([(str(time.time()).encode(), b"v", [])]))])
+            produce(conn, [("t", 0, batch([(b"k" * next(lengths), b"v", [])]))])
             return offsets(api.get("records", topic="t", offset=3000, limit=1)) == [11_999]
 
         wait_until(is_compacted, seconds=90)
