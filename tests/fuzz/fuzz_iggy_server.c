@@ -11,6 +11,7 @@
  */
 #include <argon2.h>
 #include <ftw.h>
+#include <openssl/evp.h>
 #include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -386,6 +387,16 @@ int argon2id_verify(const char *encoded, const void *password, const size_t pass
     snprintf(own, sizeof own, "plain:%.*s", (int)(password_len < 80 ? password_len : 80),
              (const char *)password);
     return strcmp(own, encoded) == 0 ? ARGON2_OK : ARGON2_VERIFY_MISMATCH;
+}
+
+/* One digest for SCRAM's keys, instead of thousands. */
+int PKCS5_PBKDF2_HMAC(const char *pass, int passlen, const unsigned char *salt, int saltlen, int iter,
+                      const EVP_MD *digest, int keylen, unsigned char *out) {
+    (void)salt;
+    (void)saltlen;
+    (void)iter;
+    require(passlen >= 0 && keylen == EVP_MD_get_size(digest));
+    return EVP_Digest(pass, (size_t)passlen, out, NULL, digest, NULL);
 }
 
 /* ---- out: every reply must be one ---- */
