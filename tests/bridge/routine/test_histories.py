@@ -11,12 +11,15 @@ from tests.support import effort, releases
 pytestmark = [pytest.mark.slow, pytest.mark.spread, pytest.mark.needs("steady")]
 
 SITES = list(itertools.product(["cluster", "single"], [0, 20]))  # the gateways, and the round trip in ms
+
+# Six clients write at a fixed rate. Beside other such histories, they never catch up on two cores.
+ALONE = [pytest.mark.release, pytest.mark.alone]
 HISTORIES = [
-    *(pytest.param(kind, 8, *site, marks=pytest.mark.release) for kind in ("0.11", "0.12") for site in SITES),
+    *(pytest.param(kind, 8, *site, marks=ALONE) for kind in ("0.11", "0.12") for site in SITES),
     *(pytest.param("apache", 25, *site, marks=pytest.mark.apache) for site in SITES),
-    *(pytest.param("node", 8, gateways, 0, marks=pytest.mark.release) for gateways in ("cluster", "single")),
+    *(pytest.param("node", 8, gateways, 0, marks=ALONE) for gateways in ("cluster", "single")),
     pytest.param("embedded", 8, "single", 2, marks=pytest.mark.release("storage")),
-    pytest.param("kafka", 8, "cluster", 20, marks=[pytest.mark.release, pytest.mark.build(None)]),  # the control
+    pytest.param("kafka", 8, "cluster", 20, marks=[*ALONE, pytest.mark.build(None)]),  # the control
 ]
 
 LAST_RELEASE = "bc2fb807"  # 0.6.0
