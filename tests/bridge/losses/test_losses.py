@@ -15,6 +15,8 @@ from tests.bridge.losses.rig import KEPT, NAMES, OLD, Rig, numbered
 from tests.support import effort, sdk
 from tests.support.losses import FIRST
 
+pytestmark = pytest.mark.spread
+
 GAP, HIGH_END = len(KEPT), len(KEPT) + 3  # the end that Iggy shows before a gap
 NEW = {"few": numbered("new", 2), "many": numbered("new", 20)}  # many pass the consumers' position
 WRITERS = ("produce", "send")
