@@ -9,11 +9,11 @@ from tests import ROOT, TESTS
 
 NO_BUILD = pytest.mark.build(None)
 MARKS = {
-    "cppcheck": [NO_BUILD, pytest.mark.idle],
     "lint": [NO_BUILD, pytest.mark.idle, pytest.mark.needs("librdkafka", "standin", "actionlint")],
     "manifests": [NO_BUILD, pytest.mark.needs("helm")],
     "settings": [pytest.mark.build("asan"), pytest.mark.main],
 }
+MARKS |= dict.fromkeys(("cppcheck", "format", "headers", "rules", "words"), [NO_BUILD, pytest.mark.idle])
 MARKS |= dict.fromkeys(("compatibility", "layers", "manual", "size"), [NO_BUILD, pytest.mark.main])  # under a second each
 NAMES = sorted(path.name.removeprefix("check_") for path in ROOT.glob("tools/check_*"))
 CASES = [
