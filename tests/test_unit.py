@@ -9,7 +9,7 @@ import pytest
 
 from tests import ROOT
 from tests.support import effort
-from tests.support.builds import BUILDS, FUZZERS, PROGRAM, THREADED, built
+from tests.support.builds import FUZZERS, PROGRAM, THREADED, built
 from tests.support.peers import need_packages
 
 FOLDERS = re.findall(r"^ *module\(([\w/]+)", (ROOT / "CMakeLists.txt").read_text(), re.M)
@@ -77,13 +77,17 @@ def test_ctest_has_no_other_module():
     assert sorted(defined) == sorted(MODULES)
 
 
+# In --all, server/sanitized runs these two modules with the thread sanitizer, in the whole server.
+ROTATING = [pytest.param(one, marks=pytest.mark.release(builds=["tsan"])) for one in ("backend_embedded", "kafka")]
+
+
 @pytest.mark.slow
 @pytest.mark.build("tsan")
 @pytest.mark.repeated("tsan")
-@pytest.mark.parametrize("module", THREADED)
+@pytest.mark.parametrize("module", [*THREADED, *ROTATING])
 def test_tsan(module, capfd):
     only = ["beside"] if module == "store" else []  # the word in the names of its few tests that start threads
-    run_unit_tests(capfd, [built(*BUILDS["tsan"]) / f"{module}_tests", *only], effort.size({}, EXHAUSTIVE))
+    run_unit_tests(capfd, [built("tsan", f"{module}_tests") / f"{module}_tests", *only], effort.size({}, EXHAUSTIVE))
 
 
 @pytest.mark.release("clang")

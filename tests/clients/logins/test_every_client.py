@@ -18,8 +18,8 @@ from tests.support.wait import wait_until
 pytestmark = pytest.mark.slow
 
 USER = "alice"
-WAYS = [("SASL_PLAINTEXT", "PLAIN"), ("SASL_PLAINTEXT", "SCRAM-SHA-256"), ("SASL_SSL", "SCRAM-SHA-512"), ("SSL", None)]
-WAYS.append(pytest.param(("SASL_SSL", "PLAIN"), marks=pytest.mark.release))
+WAYS = [("SASL_PLAINTEXT", "PLAIN"), ("SASL_SSL", "SCRAM-SHA-512"), ("SSL", None)]
+WAYS += [pytest.param(one, marks=pytest.mark.release) for one in [("SASL_PLAINTEXT", "SCRAM-SHA-256"), ("SASL_SSL", "PLAIN")]]
 WITHOUT_TLS = {"rust-rskafka"}  # the program is built without it, because that would need another TLS library
 
 

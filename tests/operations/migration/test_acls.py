@@ -14,7 +14,7 @@ from tests.support.peers import HOME, need
 from tests.support.server import ROOT_USER
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.build("asan")
+pytestmark = pytest.mark.release("upgrades", builds=["release", "asan"])
 
 CREATE_ACLS = 30
 RULES = [

@@ -18,7 +18,7 @@ from tests.support.gated import one_in
 from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.peers import HOME, installed
 
-pytestmark = pytest.mark.build("asan")
+pytestmark = pytest.mark.release("upgrades", builds=["release", "asan"])
 
 PASSWORD = "s3cret-sample"  # of tests/fuzz/make_stores
 TRUST, KEYS = "ssl.truststore.location=", "ssl.keystore.location="

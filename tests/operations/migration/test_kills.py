@@ -22,7 +22,7 @@ from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.server import crash
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.build("asan")
+pytestmark = pytest.mark.release("upgrades", builds=["release", "asan"])
 
 SEND = 160  # Iggy's operation
 PARTITIONS = 3

@@ -31,7 +31,7 @@ from tests.support.peers import HOME, need
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, free_ports
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.build("asan")
+pytestmark = pytest.mark.release("upgrades", builds=["release", "asan"])
 
 USER, PASSWORD, KEY_PASSWORD = "alice", 's3cret "\\ #=;word', "s3cret-of-the-key"
 JAVA_PASSWORD = r's3cret \\"\\\\ #=;word'  # escaped for JAAS, and again for the properties

@@ -18,7 +18,7 @@ from tests.support.relay import port_of
 from tests.support.server import crash
 from tests.support.wait import TimedOut, wait_until
 
-pytestmark = pytest.mark.build("asan")
+pytestmark = pytest.mark.release("upgrades", builds=["release", "asan"])
 
 LEADER_NOT_AVAILABLE, REQUEST_TIMED_OUT = 5, 7
 COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR = 14, 15, 16

@@ -18,7 +18,7 @@ from tests.support.deployment import deployment
 from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.build("asan")
+pytestmark = pytest.mark.release("upgrades", builds=["release", "asan"])
 
 NEW_COPY = "delete it on the target, and run this command again"
 

@@ -8,7 +8,7 @@ from tests.operations.migration.sample_topics import fill, numbered
 from tests.operations.migration.test_outages import fill_orders, has_orders
 from tests.support.preload import compile_library
 
-pytestmark = pytest.mark.build("asan")
+pytestmark = pytest.mark.release("upgrades", builds=["release", "asan"])
 
 TIME_TYPE = "message.timestamp.type"
 

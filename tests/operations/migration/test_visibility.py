@@ -14,7 +14,7 @@ from tests.operations.migration.test_refusals import assert_one_error, errors
 from tests.support.gated import one_in
 from tests.support.server import ROOT_USER
 
-pytestmark = pytest.mark.build("asan")
+pytestmark = pytest.mark.release("upgrades", builds=["release", "asan"])
 
 DESCRIBE_ACLS = 29
 READS = ["allow mover read topic *", "allow mover describe_configs topic *", "allow mover describe group *"]

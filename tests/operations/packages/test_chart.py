@@ -19,7 +19,7 @@ from tests.support.peers import HOME, installed
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.needs("helm")
+pytestmark = [pytest.mark.release("packages"), pytest.mark.needs("helm")]
 
 CHART = ROOT / "contrib/helm/iggy-gateway-kafka"
 USER = {"user": {"username": ROOT_USER, "password": ROOT_PASSWORD}}

@@ -13,7 +13,7 @@ from tests.support.builds import binary
 from tests.support.kwire import Conn
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.root, pytest.mark.build("asan")]
+pytestmark = [pytest.mark.root, pytest.mark.release("packages", builds=["release", "asan"])]
 
 RUN, PROGRAM, MAP = "/etc/kafka/docker/run", "iggy-gateway-kafka", "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"
 FILE_MOUNT = "./config:/mnt/shared/config"

@@ -12,7 +12,7 @@ from tests.support.builds import binary
 from tests.support.manual import recipe
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.needs("junit", "go", "node")
+pytestmark = [pytest.mark.release("packages"), pytest.mark.needs("junit", "go", "node")]
 
 PEERS = Path(os.environ["PEERS_HOME"])
 PASSED = {"OrdersTest.java": " 1 tests successful", "orders_test.go": "--- PASS", "orders.test.mjs": " pass 1\n"}

@@ -12,7 +12,7 @@ import pytest
 
 from tests import ROOT
 
-pytestmark = pytest.mark.build(None)
+pytestmark = [pytest.mark.build(None), pytest.mark.release("packages")]
 
 TOOLS = ROOT / "tools"
 

@@ -11,7 +11,7 @@ import pytest
 
 from tests import ROOT
 
-pytestmark = pytest.mark.build(None)
+pytestmark = [pytest.mark.build(None), pytest.mark.release("packages")]
 
 SETUP = ROOT / "tools/setup"
 

@@ -62,6 +62,7 @@ def test_unusual_bindings_and_filters_are_answered_as_by_kafka(kafka, trial):
     assert counted(differences(kafka["unusual"], trial.unusual())) == {"invalid_code": 17}
 
 
+@pytest.mark.release("packages", builds=["release", "asan"])
 def test_random_sets_are_decided_and_listed_as_by_kafka(kafka, trial):
     found = []
     for seed in range(SETS):

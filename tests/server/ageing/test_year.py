@@ -27,7 +27,7 @@ from tests.support.wait import wait_until
 
 KINDS = [
     pytest.param("embedded", marks=pytest.mark.build("release", reason="the time of --all")),
-    "0.11",
+    pytest.param("0.11", marks=pytest.mark.release("packages", builds=["release", "asan"])),
     pytest.param("any", marks=pytest.mark.release),  # the gateway chooses the newest protocol
 ]
 

@@ -35,8 +35,8 @@ def finds_nothing(*options):
 @pytest.mark.parametrize(
     "seeds",
     [
-        "1-6",
-        pytest.param("7-12", marks=pytest.mark.release(builds=["asan"])),
+        "1-3",
+        pytest.param("4-12", marks=pytest.mark.release(builds=["asan"])),
         pytest.param("13-18", marks=pytest.mark.release("packages")),
         pytest.param("19-24", marks=pytest.mark.release),
     ],

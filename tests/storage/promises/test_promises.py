@@ -67,6 +67,8 @@ def test_every_format_that_the_program_writes_has_a_sample(tmp_path):
     assert not new, f"no sample has {new}: see tests/storage/promises/README.md"
 
 
+@pytest.mark.build("release", reason="it starts the program hundreds of times")
+@pytest.mark.repeated("asan")
 def test_the_settings_of_all_releases_are_accepted(tmp_path):
     settings = surface.Settings(binary(), tmp_path)
     recorded = [one for release in RELEASES for one in json.loads((surface.RELEASES / f"{release}.json").read_bytes())]
