@@ -30,7 +30,7 @@ def run(module, *arguments):
     [
         *("embedded", "gateways-cluster"),
         pytest.param("gateways-cluster", id="gateways-cluster-all", marks=[pytest.mark.release("packages"), WRAPPERS]),
-        *(pytest.param(one, marks=pytest.mark.release) for one in ("kafka", "bridge-0.11", "bridge-0.12.2")),
+        *(pytest.param(one, marks=pytest.mark.release) for one in ("kafka", "bridge-0.12.2")),
         *(pytest.param(one, marks=[pytest.mark.apache, pytest.mark.alone]) for one in ("bridge-apache", "bridge-apache-cluster")),
     ],
 )

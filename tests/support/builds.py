@@ -12,7 +12,7 @@ PROGRAM = "iggy-gateway-kafka"
 ASAN_OPTIONS = "quarantine_size_mb=16:verify_asan_link_order=0"  # tests preload libraries
 FUZZERS = sorted(path.stem for path in TESTS.glob("fuzz/fuzz_*.c"))
 
-# The modules whose data is shared between threads, and whose unit tests --all runs with the thread sanitizer.
+# The modules whose unit tests --all runs with the thread sanitizer. test_unit.py has two more, which rotate.
 THREADED = ("net", "access", "store", "iggy_client", "backend_iggy")
 
 # The preset and the targets; no target means all.

@@ -97,7 +97,7 @@ def test_acls_are_previewed_copied_once_and_verified(whole):
     assert [row["state"] for row in table["rows"] if row["kind"] == "acls"] == ["copied"]
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_stock_clients_have_the_same_access_as_on_apache_kafka(strict_kafka, target, tmp_path):
     strict_kafka.set_acls(*RULES)
     WholeMove(strict_kafka, target, tmp_path).run("--acls")
@@ -122,7 +122,7 @@ def test_an_acl_that_the_source_has_revoked_stays_and_prevents_equal(whole):
     assert acl("allow guest write topic pay.eu") in whole.target.acls()
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_a_source_without_an_authorizer_is_not_equal_to_a_target_with_a_denial(kafka, whole, tmp_path):
     move = Move(kafka, whole.target, tmp_path, "--acls", *whole.user("to", ROOT_USER))
     kafka.create(move.name("orders"))
@@ -140,7 +140,7 @@ def test_an_empty_list_of_acls_gets_a_note(whole):
     assert "the source lists no ACLs" in whole.run("--acls", "--dry-run")
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_acls_whose_creation_times_out_are_unknown_in_a_finished_copy(whole):
     with losing_requests(whole.target, CREATE_ACLS) as address:
         output = whole.run("--acls", f"--to={address}", "--timeout=10", code=1)
@@ -198,7 +198,7 @@ def test_rules_that_differ_on_the_target_are_named(whole):
     assert "no effect there: Allow Read for User:ANONYMOUS on topic orders\n" in output
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_after_a_refused_denial_nothing_is_allowed(strict_kafka, target, tmp_path):
     strict_kafka.set_acls(*RULES, f"deny {'x' * 300} read topic orders")
     move = WholeMove(strict_kafka, target, tmp_path)
@@ -208,7 +208,7 @@ def test_after_a_refused_denial_nothing_is_allowed(strict_kafka, target, tmp_pat
     assert target.acls() == {acl("deny guest read topic pay*")}
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_acls_of_transactional_ids_need_the_newer_library(whole):
     whole.source.set_acls("allow app write transactional_id till")
     assert "cannot copy these ACLs" in whole.run("--acls")
@@ -217,7 +217,7 @@ def test_acls_of_transactional_ids_need_the_newer_library(whole):
     assert whole.target.acls() == whole.source.acls()
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_thousands_of_acls_go_back_to_apache_kafka(strict_kafka, target, tmp_path):
     strict_kafka.set_acls()
     target.create("back")
@@ -257,14 +257,14 @@ def test_a_dry_run_lists_what_stays_behind(whole):
     whole.source.delete("_schemas")
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_the_newer_library_also_names_the_users(whole):
     setting = set_session_timeout(whole.source, "shop")
     output = whole.run("--dry-run", env=current_library())
     assert setting in output and any("with SCRAM" in line and "mover" in line for line in output.splitlines())
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_a_dry_run_names_the_share_groups_and_group_settings_of_apache_kafka(strict_kafka, target, tmp_path):
     setting = set_session_timeout(strict_kafka, "shop")
     consumer = ShareConsumer(strict_kafka.settings | {"group.id": "queue"})

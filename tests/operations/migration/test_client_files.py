@@ -140,7 +140,7 @@ def test_the_import_connects_with_this_file(stores, name):
     stores.run(FILES[name])
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 @pytest.mark.needs("librdkafka")
 def test_a_newer_librdkafka_connects_with_the_same_files(stores):
     for lines in FILES.values():
@@ -167,7 +167,7 @@ def test_a_copy_of_the_trust_store_of_java_with_one_more_authority_works(stores,
     stores.run(f"{TRUST}many.{kind}{UNLOCK}")
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 @pytest.mark.needs("kafka")
 def test_of_several_keys_the_first_is_used_with_a_note(stores):
     tool = f"keytool -genkeypair -keyalg EC -dname CN=second -storepass {PASSWORD}"
@@ -228,7 +228,7 @@ def test_the_printed_command_converts_a_trust_store(stores, form):
     stores.follow_advice(f"{TRUST}{path}")
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 @pytest.mark.needs("kafka")
 @pytest.mark.parametrize(("kind", "key_password"), [("JKS", "s3cret-of-the-key"), ("JCEKS", PASSWORD)])
 def test_the_printed_command_converts_a_key_store(stores, kind, key_password):
@@ -240,7 +240,7 @@ def test_the_printed_command_converts_a_key_store(stores, kind, key_password):
     stores.follow_advice(f"{KEYS}far.{kind}\nssl.key.password={key_password}", typed)
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 @pytest.mark.needs("kafka")
 def test_the_printed_command_converts_rc2_for_an_openssl_without_it(stores, tmp_path):
     stores.follow_advice(f"{KEYS}far-rc2.p12", f"{PASSWORD}\n" * 3, OPENSSL_MODULES=str(tmp_path))

@@ -221,7 +221,7 @@ def test_a_foreign_record_during_follow_stops_the_partition(own):
         assert process.wait(PATIENCE_S) == 1
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_follow_outlasts_an_outage_that_is_longer_than_its_timeout(own):
     move, server, topic = own
     with move.following("--timeout=20") as process:

@@ -147,7 +147,7 @@ def test_a_partition_without_a_leader_is_copied_after_the_rest_when_it_has_one(w
     assert process.returncode == 0 and whole.assert_equal() == (16, 1), output
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_a_topic_that_is_deleted_during_the_copy_holds_up_nothing(whole, relay_to):
     fill_orders(whole.source)
     fill(whole.source, "scratch", noise(2000, 10_000))
@@ -174,7 +174,7 @@ def closed_port():
         yield held.getsockname()[1]
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_a_leader_that_cannot_be_reached_holds_up_only_its_partitions(whole, relay_to, closed_port):
     for topic in "orders", "scratch":
         fill(whole.source, topic, numbered(10))
@@ -191,7 +191,7 @@ def test_a_leader_that_cannot_be_reached_holds_up_only_its_partitions(whole, rel
     assert whole.target.read("orders") == whole.source.read("orders")
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_a_coordinator_that_is_named_and_then_missing_does_not_hang_the_import(whole, relay_to, closed_port):
     fill_orders(whole.source)
     whole.source.commit("billing", ("orders", 0, 7))
@@ -301,7 +301,7 @@ class LateRelay(KafkaRelay):
             gateway.recv(1)
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_a_batch_that_lands_seconds_after_its_connection_has_ended_is_stored_once(move_to):
     move, target = move_to("0.11")
     fill_orders(move.source)

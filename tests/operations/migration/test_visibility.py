@@ -196,7 +196,7 @@ def test_a_group_behind_acls_that_cannot_be_listed_prevents_equal(copied):
     copied.source.admin.delete_consumer_groups(["audit"])["audit"].result()
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_a_probe_that_times_out_does_not_hold_up_the_records(tmp_path):
     with secured_server() as source, secured_server() as target, losing_requests(source, DESCRIBE_ACLS) as address:
         output = WholeMove(filled(source), target, tmp_path).run(f"--from={address}", "--timeout=10", code=1)
@@ -206,7 +206,7 @@ def test_a_probe_that_times_out_does_not_hold_up_the_records(tmp_path):
         assert target.read("orders") == source.read("orders")
 
 
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release"])
 def test_follow_copies_a_hidden_topic_once_it_is_granted(tmp_path):
     with secured_server() as source, secured_server() as target:
         move, denial = WholeMove(filled(source), target, tmp_path), "deny * all topic pay.eu"

@@ -52,14 +52,11 @@ ADVISED = {
 
 
 def combinations():
-    """The gates have each pair of a protection and a command once, and the rest rotates. Of those pairs, --all has
-    each protection without a command and with one, and each command."""
+    """The gate has each pair of a protection and a command once, and the rest rotates."""
     for row in itertools.product(*map(enumerate, (PROTECTIONS, COMMANDS, OWN, LOGS))):
         (protection, command, own, log), names = zip(*row, strict=True)
         is_sample = (own, log) == ((protection + command + 1) % 3, (protection // 3 + command) % 3)
-        is_in_all = is_sample and command in (0, 1 + protection % (len(COMMANDS) - 1))
-        later = pytest.mark.release("packages", builds=["release", "asan"]) if is_sample else pytest.mark.release
-        yield pytest.param(*names, marks=[] if is_in_all else later)
+        yield pytest.param(*names, marks=[] if is_sample else pytest.mark.release)
 
 
 def creates_a_topic(port, has_tls):

@@ -27,7 +27,7 @@ def admitted(clients):
 
 
 @pytest.mark.root
-@pytest.mark.release("upgrades")
+@pytest.mark.release("upgrades", builds=["release", "asan"])
 @pytest.mark.parametrize("cases", list(first_recorded("compose")))
 def test_an_override_has_its_released_effect_and_opens_no_listener_further(cases, network, authority):
     containers = Containers(ROOT, None, network, authority)
