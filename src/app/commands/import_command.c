@@ -47,8 +47,9 @@ static int start_program(struct arena *a, char **argv) {
 
     execv(argv[0], argv);
     return commands_fail(EXIT_FAILURE,
-                         "can't start %s: %s. Install librdkafka 2.0 or newer with its headers, delete the "
-                         "build folder, and build again",
+                         "can't start %s: %s. Keep both programs in one directory. If the build has left "
+                         "that one out, install librdkafka 2.0 or newer with its headers, delete the build "
+                         "folder, and build again",
                          argv[0], strerror(errno));
 }
 
