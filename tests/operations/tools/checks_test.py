@@ -11,6 +11,7 @@ import unittest
 import pytest
 
 from tests import ROOT
+from tests.support.peers import need_packages
 
 pytestmark = [pytest.mark.build(None), pytest.mark.release("packages")]
 
@@ -31,6 +32,10 @@ LONG_BODY = "    x++;\n" * 60
 
 
 class Checks(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        need_packages("format")  # otherwise check_format installs it, and is not silent
+
     def setUp(self):
         self.root = pathlib.Path(tempfile.mkdtemp(prefix="igk-checks-"))
         self.addCleanup(shutil.rmtree, self.root)
