@@ -3,13 +3,18 @@
  *
  *   command_poll_messages, .. -> poll_begin -> [by time, the last messages, or a partition is not open: backend_offsets] poll_on_offsets
  *     -> poll_reserve -> [the client has not read earlier responses: poll_on_turn] -> [memory] poll_on_memory
- *              ^   -> backend_read -> poll_on_read -> poll_finish -> [auto commit: work pool] response
- *              |                             v
- *              +------------- poll_on_wake <- backend_watch: fewer than min_count messages, and time is left
+ *              ^   -> backend_read -> poll_on_read -> poll_decide -> poll_finish -> [auto commit: work pool] response
+ *              |                                           v
+ *              +--------------------------- poll_on_wake <- backend_watch: fewer than min_count messages, and time is left
  *
  * A waiting poll holds no records in memory. Batches are sent as they are stored; where a poll begins or ends inside a batch, the batch gets a new
  * header (iggy/cut.h).
+ *
+ * One read ends with its segment, and on the loop after about 1 MiB. A poll of one partition then copies its messages and reads on within its reserved
+ * memory (poll_read_on, L-46).
  */
+#include <sys/param.h>
+
 #include "base/clock.h"
 #include "iggy/cut.h"
 #include "iggy_server/client.h"
@@ -63,6 +68,7 @@ static void poll_on_offsets(struct op *op);
 static void poll_on_turn(struct op *op);
 static void poll_on_memory(struct op *op);
 static void poll_on_read(struct op *op);
+static void poll_on_next_read(struct op *op);
 static void poll_on_wake(struct op *op);
 static void poll_answer(struct poll *p);
 
@@ -402,17 +408,9 @@ static bool poll_is_full(const struct poll *p) {
 
 static void poll_finish(struct poll *p, bool found);
 
-static void poll_on_read(struct op *op) {
-    struct poll *p = container_of(op, struct poll, read.op);
+/* After the last read: begins again with more memory, responds, or waits. The arguments are those of poll_cut. */
+static void poll_decide(struct poll *p, uint64_t found, bool failed) {
     struct command *cmd = p->cmd;
-    uint64_t found;
-    bool failed;
-    poll_set_reserved(p, p->read.bytes > p->reserved_bytes ? p->read.bytes : p->reserved_bytes);
-    enum status st = poll_cut(p, &found, &failed);
-    if (st || poll_error(p)) {
-        command_refuse(cmd, st ? code_of_status(st) : poll_error(p));
-        return;
-    }
     if ((found < p->count && poll_wants_more(p)) || (found == 0 && poll_is_overtaken(p))) {
         p->read_bytes = smaller(p->read_bytes * READ_GROWTH, p->bytes_max);
         poll_set_reserved(p, 0);
@@ -430,6 +428,83 @@ static void poll_on_read(struct op *op) {
     op_init(&p->watch.op, cmd->loop, poll_on_wake);
     cmd->waiting = &p->watch.op;
     backend_watch(cmd->server->settings.backend, &p->watch);
+}
+
+/* Whether a read has added messages from offset `from` on, more were there before it, and the reserved memory has room. */
+static bool poll_can_read_on(const struct poll *p, uint64_t from) {
+    const struct poll_part *part = &p->parts[0];
+    return !p->is_fetch && !p->is_wait && !part->cut.full && part->cut.count_max > 0 &&
+           part->cut.offset > from && part->cut.offset < part->end && (int64_t)p->out.bytes < p->read_bytes;
+}
+
+/* Appends a copy of `borrowed` to the response. Statuses as wbuf_put. */
+static enum status poll_keep(struct poll *p, const struct wbuf *borrowed) {
+    enum status st = ST_OK;
+    for (int32_t i = 0; i < borrowed->pieces_count && !st; i++)
+        st = wbuf_put(&p->out, borrowed->pieces[i].iov_base, borrowed->pieces[i].iov_len);
+    return st;
+}
+
+/* Reads behind the messages of the response, which must not borrow from the last read. */
+static void poll_read_on(struct poll *p) {
+    struct backend *backend = p->cmd->server->settings.backend;
+    assert(p->parts_count == 1 && (int64_t)p->out.bytes < p->read_bytes);
+    backend_read_release(backend, &p->read);
+
+    p->read.bytes_max = p->read_bytes - (int64_t)p->out.bytes + READ_BYTES_EXTRA;
+    p->read.parts[0].offset = (int64_t)p->parts[0].cut.offset;
+    op_init(&p->read.op, p->cmd->loop, poll_on_next_read);
+    backend_read(backend, &p->read);
+}
+
+static void poll_on_read(struct op *op) {
+    struct poll *p = container_of(op, struct poll, read.op);
+    uint64_t found;
+    bool failed;
+    poll_set_reserved(p, MAX(p->read.bytes, p->reserved_bytes));
+    enum status st = poll_cut(p, &found, &failed);
+
+    const bool reads_on = !st && found > 0 && poll_can_read_on(p, p->parts[0].offset);
+    if (reads_on) {
+        struct wbuf borrowed = p->out;
+        wbuf_init(&p->out, SIZE_MAX);
+        st = poll_keep(p, &borrowed);
+        wbuf_release(&borrowed);
+    }
+
+    if (st || poll_error(p))
+        command_refuse(p->cmd, st ? code_of_status(st) : poll_error(p));
+    else if (reads_on)
+        poll_read_on(p);
+    else
+        poll_decide(p, found, failed);
+}
+
+static void poll_on_next_read(struct op *op) {
+    struct poll *p = container_of(op, struct poll, read.op);
+    const struct backend_read_part *read = &p->read.parts[0];
+    struct iggy_cut *cut = &p->parts[0].cut;
+    if (read->status) { /* the client gets the earlier messages, and its next poll meets the error */
+        poll_finish(p, true);
+        return;
+    }
+
+    poll_set_reserved(p, MAX((int64_t)p->out.bytes + p->read.bytes, p->reserved_bytes));
+    struct wbuf borrowed;
+    wbuf_init(&borrowed, SIZE_MAX);
+    enum status st = ST_OK;
+    for (int32_t i = 0; i < read->records_count && !st; i++)
+        st = iggy_cut_add(cut, read->records[i], &borrowed);
+    if (!st)
+        st = poll_keep(p, &borrowed);
+    wbuf_release(&borrowed);
+
+    if (st)
+        command_refuse(p->cmd, code_of_status(st));
+    else if (poll_can_read_on(p, (uint64_t)read->offset))
+        poll_read_on(p);
+    else
+        poll_decide(p, cut->count, false);
 }
 
 static void poll_on_wake(struct op *op) {
