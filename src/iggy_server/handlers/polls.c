@@ -61,6 +61,8 @@ struct poll {
     struct link turn_link; /* in client.polls */
     struct budget_wait memory;
     struct wbuf out;
+    struct wbuf latest; /* once the poll reads on: the messages of the latest read; borrows from that read */
+    int64_t earlier_bytes; /* of the reads before the latest; the backend counts only that one */
     struct op committed;
 };
 
@@ -103,9 +105,15 @@ static void poll_set_reserved(struct poll *p, int64_t bytes) {
     poll_count(p, bytes);
 }
 
+static void poll_drop_response(struct poll *p) {
+    wbuf_release(&p->out);
+    wbuf_release(&p->latest);
+    p->earlier_bytes = 0;
+}
+
 static void poll_at_end(struct command *cmd) {
     struct poll *p = cmd->state;
-    wbuf_release(&p->out);
+    poll_drop_response(p);
     backend_read_release(cmd->server->settings.backend, &p->read);
     poll_set_reserved(p, 0);
 }
@@ -354,7 +362,7 @@ static enum status part_cut(struct poll *p, struct poll_part *part, const struct
 
 /* Makes the response of the records that were read. found_out: messages; failed_out: some part has an error, in its code. */
 static enum status poll_cut(struct poll *p, uint64_t *found_out, bool *failed_out) {
-    wbuf_release(&p->out);
+    assert(p->out.bytes == 0 && p->earlier_bytes == 0);
     wbuf_init(&p->out, SIZE_MAX);
     *found_out = 0;
     *failed_out = false;
@@ -413,6 +421,7 @@ static void poll_decide(struct poll *p, uint64_t found, bool failed) {
     struct command *cmd = p->cmd;
     if ((found < p->count && poll_wants_more(p)) || (found == 0 && poll_is_overtaken(p))) {
         p->read_bytes = smaller(p->read_bytes * READ_GROWTH, p->bytes_max);
+        poll_drop_response(p);
         poll_set_reserved(p, 0);
         poll_reserve(p);
         return;
@@ -422,7 +431,7 @@ static void poll_decide(struct poll *p, uint64_t found, bool failed) {
         poll_finish(p, found > 0);
         return;
     }
-    wbuf_release(&p->out);
+    poll_drop_response(p);
     poll_set_reserved(p, 0);
     p->watch = (struct backend_watch){.read = &p->read, .bytes_min = 1, .deadline_ms = p->deadline_ms};
     op_init(&p->watch.op, cmd->loop, poll_on_wake);
@@ -430,31 +439,38 @@ static void poll_decide(struct poll *p, uint64_t found, bool failed) {
     backend_watch(cmd->server->settings.backend, &p->watch);
 }
 
-/* Whether a read has added messages from offset `from` on, more were there before it, and the reserved memory has room. */
-static bool poll_can_read_on(const struct poll *p, uint64_t from) {
-    const struct poll_part *part = &p->parts[0];
-    return !p->is_fetch && !p->is_wait && !part->cut.full && part->cut.count_max > 0 &&
-           part->cut.offset > from && part->cut.offset < part->end && (int64_t)p->out.bytes < p->read_bytes;
+/* Whether the latest read has added messages but ended before the partition's end, and the reserved memory has room. */
+static bool poll_can_read_on(const struct poll *p) {
+    const struct iggy_cut *cut = &p->parts[0].cut;
+    const struct backend_read_part *read = &p->read.parts[0];
+    return !p->is_fetch && !p->is_wait && !cut->full && cut->count_max > 0 && cut->bytes < p->read_bytes &&
+           (int64_t)cut->offset > read->offset && (int64_t)cut->offset < read->high_watermark;
 }
 
-/* Appends a copy of `borrowed` to the response. Statuses as wbuf_put. */
-static enum status poll_keep(struct poll *p, const struct wbuf *borrowed) {
+/* Appends the latest messages to the response with wbuf_put or wbuf_borrow. False: the command was refused. */
+static bool poll_add_latest(struct poll *p, enum status (*add)(struct wbuf *, const void *, size_t)) {
     enum status st = ST_OK;
-    for (int32_t i = 0; i < borrowed->pieces_count && !st; i++)
-        st = wbuf_put(&p->out, borrowed->pieces[i].iov_base, borrowed->pieces[i].iov_len);
-    return st;
+    for (int32_t i = 0; i < p->latest.pieces_count && !st; i++)
+        st = add(&p->out, p->latest.pieces[i].iov_base, p->latest.pieces[i].iov_len);
+
+    if (st)
+        command_refuse(p->cmd, code_of_status(st));
+    return !st;
 }
 
-/* Reads behind the messages of the response, which must not borrow from the last read. */
+/* Copies the latest messages, because the next read frees their memory, and reads behind them. */
 static void poll_read_on(struct poll *p) {
-    struct backend *backend = p->cmd->server->settings.backend;
-    assert(p->parts_count == 1 && (int64_t)p->out.bytes < p->read_bytes);
-    backend_read_release(backend, &p->read);
+    const struct iggy_cut *cut = &p->parts[0].cut;
+    if (!poll_add_latest(p, wbuf_put))
+        return;
+    assert(p->parts_count == 1 && (int64_t)p->out.bytes == cut->bytes);
+    wbuf_release(&p->latest);
+    p->earlier_bytes += p->read.bytes;
 
-    p->read.bytes_max = p->read_bytes - (int64_t)p->out.bytes + READ_BYTES_EXTRA;
-    p->read.parts[0].offset = (int64_t)p->parts[0].cut.offset;
+    p->read.bytes_max = p->read_bytes - cut->bytes + READ_BYTES_EXTRA;
+    p->read.parts[0].offset = (int64_t)cut->offset;
     op_init(&p->read.op, p->cmd->loop, poll_on_next_read);
-    backend_read(backend, &p->read);
+    backend_read(p->cmd->server->settings.backend, &p->read);
 }
 
 static void poll_on_read(struct op *op) {
@@ -462,49 +478,41 @@ static void poll_on_read(struct op *op) {
     uint64_t found;
     bool failed;
     poll_set_reserved(p, MAX(p->read.bytes, p->reserved_bytes));
-    enum status st = poll_cut(p, &found, &failed);
+    const enum status st = poll_cut(p, &found, &failed);
 
-    const bool reads_on = !st && found > 0 && poll_can_read_on(p, p->parts[0].offset);
-    if (reads_on) {
-        struct wbuf borrowed = p->out;
-        wbuf_init(&p->out, SIZE_MAX);
-        st = poll_keep(p, &borrowed);
-        wbuf_release(&borrowed);
-    }
-
-    if (st || poll_error(p))
+    if (st || poll_error(p)) {
         command_refuse(p->cmd, st ? code_of_status(st) : poll_error(p));
-    else if (reads_on)
+    } else if (poll_can_read_on(p)) {
+        p->latest = p->out;
+        wbuf_init(&p->out, SIZE_MAX);
         poll_read_on(p);
-    else
+    } else {
         poll_decide(p, found, failed);
+    }
 }
 
 static void poll_on_next_read(struct op *op) {
     struct poll *p = container_of(op, struct poll, read.op);
     const struct backend_read_part *read = &p->read.parts[0];
-    struct iggy_cut *cut = &p->parts[0].cut;
-    if (read->status) { /* the client gets the earlier messages, and its next poll meets the error */
+    poll_set_reserved(p, MAX((int64_t)p->out.bytes + p->read.bytes, p->reserved_bytes));
+
+    struct iggy_cut cut = p->parts[0].cut;
+    enum status st = read->status;
+    wbuf_init(&p->latest, SIZE_MAX);
+    for (int32_t i = 0; i < read->records_count && !st; i++)
+        st = iggy_cut_add(&cut, read->records[i], &p->latest);
+
+    /* The client gets the earlier messages. Its next poll meets the error, or begins behind what was deleted. */
+    if (st) {
         poll_finish(p, true);
         return;
     }
 
-    poll_set_reserved(p, MAX((int64_t)p->out.bytes + p->read.bytes, p->reserved_bytes));
-    struct wbuf borrowed;
-    wbuf_init(&borrowed, SIZE_MAX);
-    enum status st = ST_OK;
-    for (int32_t i = 0; i < read->records_count && !st; i++)
-        st = iggy_cut_add(cut, read->records[i], &borrowed);
-    if (!st)
-        st = poll_keep(p, &borrowed);
-    wbuf_release(&borrowed);
-
-    if (st)
-        command_refuse(p->cmd, code_of_status(st));
-    else if (poll_can_read_on(p, (uint64_t)read->offset))
+    p->parts[0].cut = cut;
+    if (poll_can_read_on(p))
         poll_read_on(p);
-    else
-        poll_decide(p, cut->count, false);
+    else if (poll_add_latest(p, wbuf_borrow))
+        poll_decide(p, cut.count, false);
 }
 
 static void poll_on_wake(struct op *op) {
@@ -605,6 +613,9 @@ static void wait_answer(struct poll *p) {
 }
 
 static void poll_answer(struct poll *p) {
+    if (p->earlier_bytes > 0)
+        topic_add_read(p->cmd->topic, p->earlier_bytes);
+
     if (p->is_wait) {
         wait_answer(p);
     } else if (p->is_fetch) {

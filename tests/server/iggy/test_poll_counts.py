@@ -9,8 +9,10 @@ import pytest
 from tests.server.hostile import iggy_client as raw
 from tests.support.asks import connect, write
 from tests.support.kwire import mktopic
+from tests.support.metrics import metrics
 from tests.support.sdk import Client, message, offsets, payloads
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
 from tests.support.wire import ident
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
@@ -21,11 +23,12 @@ SMALL_SEGMENTS = {"segment.bytes": str(1 << 20)}
 # Two of these batches fit neither into a small segment, nor into one read on an event loop.
 BATCHES = [[bytes([number, index]) * 150_000 for index in range(2)] for number in range(4)]
 VALUES = [value for batch in BATCHES for value in batch]
+VALUES_BYTES = sum(map(len, VALUES))
 
 
 @pytest.fixture
 def server(deploy):
-    return deploy("embedded", iggy=True)
+    return deploy("embedded", iggy=True, HTTP_ADDR="127.0.0.1:0")
 
 
 @pytest.fixture
@@ -56,17 +59,35 @@ def test_a_poll_gets_its_count(server, iggy, settings, writer):
     assert offsets(iggy.poll(**PLACE, how="next", count=5, commit=True)) == [5, 6, 7]
 
 
+def defer(client, minimum, wait_us):
+    body = raw.deferred_body(wait_us, minimum, 8 << 20, count=minimum, where=ident("kafka") + ident("t"))
+    client.send(client.build("poll_messages_deferred", body)[0])
+
+
+def polled_count(client):
+    return struct.unpack_from("<IQI", client.decode(client.receive()))[2]
+
+
+def read_bytes(server):
+    return metrics(server)["topic_read_bytes_total"][(("topic", "t"),)]
+
+
 def test_a_deferred_poll_waits_for_its_minimum_behind_the_last_segment(server, iggy):
     fill(server, iggy, SMALL_SEGMENTS)
-    wanted = len(VALUES) + 1
-    body = raw.deferred_body(60_000_000, wanted, 8 << 20, count=wanted, where=ident("kafka") + ident("t"))
+    wanted = len(VALUES) + 2
 
     with contextlib.closing(raw.Client(server, raw.P12)) as waiter, connect(server) as conn:
-        waiter.send(waiter.build("poll_messages_deferred", body)[0])
-        write(conn, "t", [b"last"])
+        defer(waiter, wanted, 60_000_000)
+        defer(waiter, wanted, 100_000)
+        assert polled_count(waiter) == len(VALUES)
 
-        # The partition, its last offset, and the number of messages.
-        assert struct.unpack_from("<IQI", waiter.decode(waiter.receive())) == (0, wanted - 1, wanted)
+        write(conn, "t", [b"too few"])
+        write(conn, "t", [b"enough"])
+        assert polled_count(waiter) == wanted
+
+    # Each response counts once, however often its poll has read the messages.
+    wait_until(lambda: read_bytes(server) >= 2 * VALUES_BYTES, "the metric")
+    assert read_bytes(server) < 2 * VALUES_BYTES + 10_000
 
 
 def test_a_poll_ends_before_a_corrupt_segment_and_the_next_one_fails(server, iggy):
