@@ -10,8 +10,8 @@
  * A waiting poll holds no records in memory. Batches are sent as they are stored; where a poll begins or ends inside a batch, the batch gets a new
  * header (iggy/cut.h).
  *
- * One read ends with its segment, and on the loop after about 1 MiB. A poll of one partition then copies its messages and reads on within its reserved
- * memory (poll_read_on, L-46).
+ * A read stops at the end of a segment, and on the event loop after about 1 MiB. A poll of one partition then
+ * copies the messages and continues with another read, within its reserved memory (poll_read_on, L-46).
  */
 #include <sys/param.h>
 
@@ -61,8 +61,8 @@ struct poll {
     struct link turn_link; /* in client.polls */
     struct budget_wait memory;
     struct wbuf out;
-    struct wbuf latest; /* once the poll reads on: the messages of the latest read; borrows from that read */
-    int64_t earlier_bytes; /* of the reads before the latest; the backend counts only that one */
+    struct wbuf latest;    /* with several reads: the last read's messages, borrowed until the next read */
+    int64_t earlier_bytes; /* of the other reads, which the backend does not add to the topic's metric */
     struct op committed;
 };
 
@@ -416,7 +416,7 @@ static bool poll_is_full(const struct poll *p) {
 
 static void poll_finish(struct poll *p, bool found);
 
-/* After the last read: begins again with more memory, responds, or waits. The arguments are those of poll_cut. */
+/* After the last read: retries with more memory, responds, or waits. found and failed are as in poll_cut. */
 static void poll_decide(struct poll *p, uint64_t found, bool failed) {
     struct command *cmd = p->cmd;
     if ((found < p->count && poll_wants_more(p)) || (found == 0 && poll_is_overtaken(p))) {
@@ -439,7 +439,7 @@ static void poll_decide(struct poll *p, uint64_t found, bool failed) {
     backend_watch(cmd->server->settings.backend, &p->watch);
 }
 
-/* Whether the latest read has added messages but ended before the partition's end, and the reserved memory has room. */
+/* Whether the last read added messages, stopped before the partition's end, and left reserved memory. */
 static bool poll_can_read_on(const struct poll *p) {
     const struct iggy_cut *cut = &p->parts[0].cut;
     const struct backend_read_part *read = &p->read.parts[0];
@@ -447,7 +447,7 @@ static bool poll_can_read_on(const struct poll *p) {
            (int64_t)cut->offset > read->offset && (int64_t)cut->offset < read->high_watermark;
 }
 
-/* Appends the latest messages to the response with wbuf_put or wbuf_borrow. False: the command was refused. */
+/* Appends p->latest to the response with wbuf_put or wbuf_borrow. False: the command was refused. */
 static bool poll_add_latest(struct poll *p, enum status (*add)(struct wbuf *, const void *, size_t)) {
     enum status st = ST_OK;
     for (int32_t i = 0; i < p->latest.pieces_count && !st; i++)
@@ -458,7 +458,7 @@ static bool poll_add_latest(struct poll *p, enum status (*add)(struct wbuf *, co
     return !st;
 }
 
-/* Copies the latest messages, because the next read frees their memory, and reads behind them. */
+/* Copies p->latest into the response, because the next read frees its memory, and starts that read. */
 static void poll_read_on(struct poll *p) {
     const struct iggy_cut *cut = &p->parts[0].cut;
     if (!poll_add_latest(p, wbuf_put))
@@ -502,7 +502,10 @@ static void poll_on_next_read(struct op *op) {
     for (int32_t i = 0; i < read->records_count && !st; i++)
         st = iggy_cut_add(&cut, read->records[i], &p->latest);
 
-    /* The client gets the earlier messages. Its next poll meets the error, or begins behind what was deleted. */
+    /*
+     * Respond with the messages of the earlier reads. The client's next poll gets the error. If the offset
+     * was deleted, that poll begins at the new log start offset instead.
+     */
     if (st) {
         poll_finish(p, true);
         return;
