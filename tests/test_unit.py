@@ -23,6 +23,9 @@ def has_samples(folder):
 SAMPLED = [folder.replace("/", "_") for folder in FOLDERS if has_samples(folder)]
 EXHAUSTIVE = {"TESTS_EXHAUSTIVE": "1"}
 
+# module: processes that share its tests. These mostly wait for timers; more processes do not help the others.
+JOBS = {"backend_iggy": 8, "kafka": 8, "iggy_server": 3, "iggy_client": 3}
+
 # module: the name of its simulator's test, and the number of histories
 HISTORIES = {
     "coordinator": ("random_histories", {"GROUP_HISTORIES": "50000"}),
@@ -67,7 +70,7 @@ def run_unit_tests(capfd, command, variables=None):
 @pytest.mark.build("asan")
 @pytest.mark.parametrize(("module", "name", "variables"), CASES)
 def test_unit(module, name, variables, capfd):
-    run_unit_tests(capfd, [built("dev") / f"{module}_tests", name], variables)
+    run_unit_tests(capfd, [built("dev") / f"{module}_tests", name], variables | {"TESTS_JOBS": str(JOBS.get(module, 1))})
 
 
 @pytest.mark.main

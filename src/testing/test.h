@@ -1,6 +1,6 @@
 /*
  * Tests: TEST(name_is_the_claim) { ... } in x_test.c, on cmocka. A test binary is the tests it was linked with, plus test_main.c.
- * Usage of a binary: x_tests [part of a test's name]
+ * Usage of a binary: x_tests [part of a test's name]. TESTS_JOBS=8 divides the tests among eight processes.
  */
 #ifndef TESTING_TEST_H
 #define TESTING_TEST_H
