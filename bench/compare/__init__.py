@@ -5,7 +5,7 @@ servers, loads  the processes on both sides; followers are the consumers of the 
 meter           CPU time, memory, and the traffic between a gateway and Iggy
 rounds          the order of the runs, and the quiet between them
 results         ratios and verdicts; report and chart show them
-command         the course of a call, which ../headline shares
+command         the course of a call, which ../headline and ../bystander share
 method          the rounds, ratios and goals that the other modes of bench/run use too
 """
 

@@ -1,4 +1,4 @@
-"""What the comparison and its headline rows share: the description of a call, its files, and its exit status."""
+"""What the comparison, its headline rows and the bystander share: the description of a call, its files, and its exit status."""
 
 import argparse
 import contextlib
@@ -30,7 +30,8 @@ class Views:
     legend: str
     row_text: Callable[[Result], str]
     markdown: Callable[[Results], str]
-    chart: Callable[[Results], str]
+    chart: Callable[[Results], str] | None
+    summary: Callable[[Results], str] = report.summary
 
 
 def output_of(*command: str | Path) -> str:
@@ -103,11 +104,12 @@ def run(measure: Callable[[argparse.Namespace], Results], views: Views) -> int:
     else:
         results = measure(options)
         print(f"The comparison took {(time.monotonic() - start) / 60:.1f} minutes.")
-    print(report.summary(results), end="")
+    print(views.summary(results), end="")
 
     if options.markdown:
         Path(options.markdown).write_text(views.markdown(results), encoding="utf-8")
     if options.chart:
+        assert views.chart
         Path(options.chart).write_text(views.chart(results), encoding="utf-8")
     return 1 if any(row.failures for row in results.rows) else 0
 

@@ -22,7 +22,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     """Those that the other modes of bench/run do not have."""
     group = parser.add_argument_group("the comparison")
     group.add_argument("--headline", action="store_true", help="the long rows, instead of the short ones")
-    group.add_argument("--seconds", type=float, metavar="N", help="the length of a run; 1, or 60 with --headline")
+    group.add_argument("--bystander", action="store_true", help="the delays of three small clients beside one heavy neighbour")
+    group.add_argument("--seconds", type=float, metavar="N", help="the length of a run; 1, 60 with --headline, or 4 with --bystander")
     group.add_argument("--servers", type=server_names, metavar="LIST", help=f"some of {','.join(SERVERS)}")
     group.add_argument("--old", metavar="PROGRAM", help="an earlier build, which runs as old-log and old-bridge; also for --cutover")
     group.add_argument("--json", metavar="FILE", help="save all runs")
@@ -44,6 +45,8 @@ def parse() -> argparse.Namespace:
         parser.error("--repeats must be at least 1")
     if options.seconds is not None and not options.seconds > 0:
         parser.error("--seconds must be above 0")
+    if options.bystander and (options.headline or options.chart):
+        parser.error("--bystander has neither --headline nor --chart")
 
     possible = [name for name in SERVERS if options.old or not name.startswith("old-")]
     options.servers = options.servers or possible

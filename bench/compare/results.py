@@ -22,6 +22,7 @@ class Run:
 
     more: dict[str, float] = field(default_factory=dict)  # further figures of a headline row, by their label
     kept_up: bool = True  # with the fixed rate of its row
+    delays_ms: dict[str, list[float]] = field(default_factory=dict)  # of a bystander, by its operation
 
 
 @dataclass(frozen=True)

@@ -22,6 +22,7 @@ from . import ROOT
 from .processes import wait_until
 
 ADMIN_SECONDS = 120
+LISTENERS = "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0"
 
 # Kafka deletes the files of a deleted topic a minute later, which would be during another server's run.
 KAFKA_SETTINGS = """\
@@ -187,10 +188,9 @@ class Servers:
 
     def ours(self, name: str, **settings: str) -> tuple[Subject, Server]:
         settings |= files_of(self.certificate)
-        settings |= {"LISTENERS": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "AUTO_CREATE_TOPICS": "false"}
+        settings = {"LISTENERS": LISTENERS, "AUTO_CREATE_TOPICS": "false"} | settings
         server = self.launch(Server(str(self.subfolder(name)), program=self.program_of(name), **settings))
 
-        wait_until(f"{name} has both listeners", lambda: len(server.listeners()) == 2)
         listeners = server.listeners()
         return Subject(name, port_of(listeners["PLAINTEXT"]), server.pid, port_of(listeners["SSL"])), server
 

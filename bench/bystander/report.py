@@ -1,0 +1,101 @@
+"""Results as text for a terminal, and as Markdown for bench/README.md."""
+
+import statistics
+
+from compare.results import Result, Results
+
+from .goal import LONGEST_MS_MAX, P99_MS_MAX, failed_count, figures_of, verdict, worst_of
+from .machine import DISK_READ, DISK_WRITTEN, PRESSURES, SHARES
+from .rows import ROWS
+
+LEGEND = f"""\
+Delays are in ms, as p99/longest of all rounds together. The first pair is that of the worst operation.
+The goal is {P99_MS_MAX}/{LONGEST_MS_MAX}, or no more than on Kafka. CPU is in percent of all cores. Pressure is the
+percentage of the time in which some task waited. The neighbour's rate and these shares are means of the rounds."""
+
+COLUMNS = ("neighbour", "server", "p99 ms", "longest ms", "worst", "goal", "neighbour's rate", "peak MB",
+           "CPU %: broker, Iggy, clients, idle", "pressure %: CPU, I/O")
+ABSENT = "has no such neighbour"
+
+
+def mean(result: Result, server: str, label: str) -> str:
+    values = [run.more[label] for run in result.runs[server] if label in run.more]
+    return f"{statistics.mean(values):.0f}" if values else "-"
+
+
+def rate(result: Result, server: str) -> str:
+    value = statistics.mean(run.value for run in result.runs[server])
+    return f"{value:,.{0 if value >= 100 else 1}f} {result.unit}" if result.unit else ""
+
+
+def failed_remark(result: Result, server: str) -> str:
+    count = failed_count(result, server)
+    return f"{count:,} failed" if count else ""
+
+
+def lacking(result: Result) -> list[str]:
+    """The servers that cannot have this row."""
+    rows = [row for row in ROWS if row.title == result.title]
+    return [server for server in ("kafka", "log", "bridge") for row in rows if server not in row.servers]
+
+
+def joined(*parts: str) -> str:
+    return ", ".join(filter(None, parts))
+
+
+# ---- text ----
+
+
+def server_lines(result: Result, server: str) -> list[str]:
+    worst = worst_of(result, server)
+    head = joined(verdict(result, server), failed_remark(result, server), rate(result, server),
+                  f"peak {result.memory_mb(server):,.0f} MB")
+
+    operations = [f"{name} {p99:.0f}/{longest:.0f}" for name, (p99, longest) in figures_of(result, server).items()]
+    rounds = " ".join(f"{max(map(max, run.delays_ms.values())):.0f}" for run in result.runs[server])
+    shares, others = ([f"{label} {mean(result, server, label)}" for label in labels]
+                      for labels in (SHARES, (*PRESSURES, DISK_READ, DISK_WRITTEN)))
+
+    return [f"  {server:11}{f'{worst.p99_ms:.0f}/{worst.longest_ms:.0f}':12} {head}",
+            f"{'':26}{joined(*operations)}; longest of each round {rounds}",
+            f"{'':26}CPU: {joined(*shares)}; {joined(*others)}"]
+
+
+def row_text(result: Result) -> str:
+    lines = [line for server in result.runs for line in server_lines(result, server)]
+    lines += [f"  {server:11}FAILED: {error}" for server, error in result.failures.items()]
+    lines += [f"  {server:11}{ABSENT}" for server in lacking(result)]
+    return "\n".join([result.title, *lines, ""])
+
+
+def summary(results: Results) -> str:
+    judged = [(row, server) for row in results.rows for server in row.runs if verdict(row, server)]
+    missed = [f"MISSED: {row.title}, {server}\n" for row, server in judged if verdict(row, server) == "MISSED"]
+    failed = [f"FAILED: {row.title}, {server}\n" for row in results.rows for server in row.failures]
+    return "".join([f"The goal is met in {len(judged) - len(missed)} of {len(judged)} cases.\n", *missed, *failed])
+
+
+# ---- Markdown ----
+
+
+def server_cells(result: Result, server: str) -> list[str]:
+    worst, figures = worst_of(result, server), figures_of(result, server)
+    slowest = max(figures, key=lambda operation: figures[operation].p99_ms)
+    goal = verdict(result, server).replace("MISSED", "**missed**")
+
+    shares, pressures = (joined(*(mean(result, server, label) for label in labels)) for labels in (SHARES, PRESSURES))
+    return [server, f"{worst.p99_ms:,.0f}", f"{worst.longest_ms:,.0f}", joined(slowest, failed_remark(result, server)), goal,
+            rate(result, server), f"{result.memory_mb(server):,.0f}", shares, pressures]
+
+
+def markdown(results: Results) -> str:
+    table = [list(COLUMNS), ["---"] * len(COLUMNS)]
+    for result in results.rows:
+        lines = [server_cells(result, server) for server in result.runs]
+        remarks = dict.fromkeys(result.failures, "**the run has failed**") | dict.fromkeys(lacking(result), ABSENT)
+        lines += [[server, "", "", "", "", remark, "", "", ""] for server, remark in remarks.items()]
+        table += [["" if number else result.title, *cells] for number, cells in enumerate(lines)]
+
+    assert all(len(cells) == len(COLUMNS) for cells in table)
+    about = [f"- {key}: `{value}`" if key == "command" else f"- {key}: {value}" for key, value in results.about.items()]
+    return "\n".join([*about, "", *(f"| {' | '.join(cells)} |" for cells in table), ""])
