@@ -12,10 +12,11 @@
 
 struct access {
     struct access_settings settings;
-    pthread_mutex_t lock; /* protects the next four; held for short computations only */
+    pthread_mutex_t lock; /* protects the next six; held for short computations only */
     struct peers peers, proxies;
-    struct link queue; /* struct access_login that wait for a slot, oldest first */
-    int64_t running;   /* slots in use */
+    struct link queues[PEER_HISTORIES]; /* struct access_login that wait for a slot, oldest first */
+    int turn;                           /* the queue that got the last slot */
+    int64_t running, running_refused;   /* slots in use: by all logins, and by those with PEER_REFUSED */
     struct counter accepted, refused, blocked, failed;
 };
 
@@ -27,7 +28,8 @@ enum status access_new(const struct access_settings *settings, struct access **o
     pthread_mutex_init(&a->lock, NULL);
     peers_init(&a->peers);
     peers_init(&a->proxies);
-    list_init(&a->queue);
+    for (int i = 0; i < PEER_HISTORIES; i++)
+        list_init(&a->queues[i]);
     *out = a;
     return ST_OK;
 }
@@ -35,6 +37,8 @@ enum status access_new(const struct access_settings *settings, struct access **o
 void access_free(struct access *a) {
     if (!a)
         return;
+    peers_release(&a->peers);
+    peers_release(&a->proxies);
     pthread_mutex_destroy(&a->lock);
     mem_free(a);
 }
@@ -96,9 +100,12 @@ static void login_on_delayed(struct timer *t) {
 static void login_refuse(struct access_login *l) {
     struct access *a = l->access;
     pthread_mutex_lock(&a->lock);
-    int64_t delay_ms = peers_refuse(block_list_of(l), l->address, login_to_block(l), now_ms(l));
+    const bool has_waited = peers_has_deferred(block_list_of(l), l->address, login_to_block(l), now_ms(l));
+    l->blocked_ms = peers_refuse(block_list_of(l), l->address, login_to_block(l), now_ms(l));
     pthread_mutex_unlock(&a->lock);
-    l->blocked_ms = delay_ms;
+
+    /* A gateway that checks a crowd of deferred names here holds one of its slots for each delay. */
+    int64_t delay_ms = has_waited ? PEER_BLOCK_MS : l->blocked_ms;
     if (delay_ms > ACCESS_DELAY_MS_MAX)
         delay_ms = ACCESS_DELAY_MS_MAX;
     l->delayed = !l->canceled;
@@ -111,12 +118,31 @@ static void login_refuse(struct access_login *l) {
 
 static void login_on_slot(struct op *op);
 
-/* The slot goes to the login that has waited longest. */
-static void slot_release(struct access *a) {
+/* With the lock. Logins that were refused before get half of the slots, because their checks can take seconds. */
+static bool slot_take(struct access *a, int history) {
+    const bool is_refused = history == PEER_REFUSED;
+    if (a->running >= a->settings.checks_max ||
+        (is_refused && a->running_refused >= (a->settings.checks_max + 1) / 2))
+        return false;
+
+    a->running++;
+    a->running_refused += is_refused;
+    return true;
+}
+
+/* The queues take turns, so a crowd in one of them delays a login in another only by a few checks. */
+static void slot_release(struct access *a, int history) {
+    struct link *first = NULL;
     pthread_mutex_lock(&a->lock);
-    struct link *first = list_pop_head(&a->queue);
-    if (!first)
-        a->running--;
+    a->running--;
+    a->running_refused -= history == PEER_REFUSED;
+    assert(a->running_refused >= 0 && a->running_refused <= a->running);
+
+    for (int i = 0; i < PEER_HISTORIES && !first; i++) {
+        a->turn = (a->turn + 1) % PEER_HISTORIES;
+        if (!list_empty(&a->queues[a->turn]) && slot_take(a, a->turn))
+            first = list_pop_head(&a->queues[a->turn]);
+    }
     pthread_mutex_unlock(&a->lock);
     if (!first)
         return;
@@ -179,8 +205,9 @@ static void login_settle(struct access_login *l) {
 static void login_on_checked(struct op *op) {
     struct access_login *l = container_of(op, struct access_login, hop);
     struct access *a = l->access;
+    const int history = l->history;
     login_settle(l); /* first, so that a refusal blocks the login that gets the slot */
-    slot_release(a);
+    slot_release(a, history);
 }
 
 static void login_on_pool(struct work *w) {
@@ -206,9 +233,10 @@ static void login_submit(struct access_login *l) {
 static void login_on_slot(struct op *op) {
     struct access_login *l = container_of(op, struct access_login, hop);
     struct access *a = l->access;
+    const int history = l->history;
     timer_clear(loop_timers(l->op.loop), &l->timer);
     if (login_ends_early(l))
-        slot_release(a);
+        slot_release(a, history);
     else
         login_submit(l);
 }
@@ -297,11 +325,10 @@ void access_log_in(struct access *a, struct access_login *l) {
     if (login_ends_early(l))
         return;
     pthread_mutex_lock(&a->lock);
-    bool waits = a->running >= a->settings.checks_max;
+    l->history = (int)peers_history(block_list_of(l), l->address, login_to_block(l), now_ms(l));
+    const bool waits = !slot_take(a, l->history);
     if (waits)
-        list_push_tail(&a->queue, &l->link);
-    else
-        a->running++;
+        list_push_tail(&a->queues[l->history], &l->link);
     pthread_mutex_unlock(&a->lock);
     if (!waits)
         login_submit(l);

@@ -44,7 +44,7 @@ struct access_user {
  * One login. The caller sets the fields up to the empty line. What they point to must stay valid until op is done. op.status:
  *   ST_OK             user is set
  *   ST_LOGIN_REFUSED  the name, password or token is wrong
- *   ST_POLICY         not checked: the name is blocked at this address, or the whole address is
+ *   ST_POLICY         not checked: the name is blocked at this address, or it is new to an address that is blocked
  *   ST_TIMED_OUT      not checked: no slot was free in time
  *   others            not checked; the client should retry
  */
@@ -64,6 +64,7 @@ struct access_login {
 
     struct access *access; /* private, as the next ones */
     uint64_t address;
+    int history; /* enum peer_history: its queue for a slot */
     struct link link;
     struct timer timer;
     struct work work;

@@ -297,3 +297,66 @@ TEST(the_gateway_asks_only_for_the_global_right_to_change_topics) {
         access_free(a);
     }
 }
+
+/* ---- the queues for slots ---- */
+
+static void call_start_as(struct rig *rig, struct call *c, int number, const char *password) {
+    char peer[32];
+    snprintf(peer, sizeof peer, "192.0.2.%d", number);
+    call_start(rig, c, peer, password);
+}
+
+TEST(logins_that_were_refused_before_leave_half_of_the_slots) {
+    struct rig rig;
+    struct call refused[2], good;
+    rig_open(&rig, 2, HOUR_MS);
+    for (int i = 0; i < 2; i++) {
+        sem_post(&fake.may_end);
+        call_start_as(&rig, &refused[i], 10 + i, "wrong");
+        wait_for(&fake.begun);
+        CHECK_EQ(call_end(&refused[i]), ST_LOGIN_REFUSED); /* the answer comes when the block has ended */
+    }
+
+    for (int i = 0; i < 2; i++)
+        call_start_as(&rig, &refused[i], 10 + i, "broken");
+    wait_for(&fake.begun);
+    call_cancel(&refused[1]);
+    call_start(&rig, &good, PEER_A, "good");
+    wait_for(&fake.begun);
+
+    for (int i = 0; i < 2; i++)
+        sem_post(&fake.may_end);
+    CHECK_EQ(call_end(&refused[1]), ST_CANCELED); /* so it had no slot */
+    CHECK_EQ(call_end(&good), ST_OK);
+    CHECK_EQ(call_end(&refused[0]), ST_NO_MEMORY);
+    rig_close(&rig);
+}
+
+TEST(a_user_who_has_logged_in_before_does_not_wait_behind_a_crowd_of_new_ones) {
+    struct rig rig;
+    struct call crowd[CALLS_MAX], known;
+    rig_open(&rig, 1, HOUR_MS);
+    sem_post(&fake.may_end);
+    call_start(&rig, &known, PEER_A, "good");
+    wait_for(&fake.begun);
+    CHECK_EQ(call_end(&known), ST_OK);
+
+    for (int i = 0; i < CALLS_MAX; i++)
+        call_start_as(&rig, &crowd[i], 10 + i, "broken");
+    call_start(&rig, &known, PEER_A, "good");
+
+    /* The running check, one more of the crowd, and the user's. Then the fourth has begun. */
+    for (int i = 0; i < 3; i++)
+        sem_post(&fake.may_end);
+    for (int i = 0; i < 4; i++)
+        wait_for(&fake.begun);
+    const bool has_ended = sem_trywait(&known.ended) == 0;
+
+    for (int i = 0; i < CALLS_MAX; i++)
+        sem_post(&fake.may_end);
+    for (int i = 0; i < CALLS_MAX; i++)
+        CHECK_EQ(call_end(&crowd[i]), ST_NO_MEMORY);
+    CHECK(has_ended);
+    CHECK_EQ(known.in.op.status, ST_OK);
+    rig_close(&rig);
+}

@@ -1,14 +1,21 @@
 #include "access/peers.h"
 
 #include <arpa/inet.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
 #include "base/address.h"
 #include "base/be.h"
 #include "base/random.h"
 
+static_assert(PEER_BLOCK_MS_MAX <= INT16_MAX, "a block keeps its length in 16 bits");
+
 void peers_init(struct peers *p) {
     random_fill(&p->seed, sizeof p->seed);
+}
+
+void peers_release(struct peers *p) {
+    cache_release(&p->logins);
 }
 
 /* No IPv6 network begins with the two bytes that stand before an IPv4 address here. */
@@ -63,6 +70,14 @@ static uint32_t password_hash_of(const struct peers *p, struct peer_login login)
     return (uint32_t)hash_of(login.password, hash_of(login.name, p->seed));
 }
 
+static struct cache_key login_key_of(const struct peers *p, uint64_t address, struct peer_login login) {
+    return (struct cache_key){hash_of(login.name, p->seed ^ address), address};
+}
+
+static bool has_logged_in(const struct peers *p, uint64_t address, struct peer_login login) {
+    return cache_find(&p->logins, login_key_of(p, address, login)) != NULL;
+}
+
 /* NULL: not found. */
 static struct peer_block *block_find(struct peer_block *blocks, int count, uint32_t hash) {
     for (int i = 0; i < count; i++)
@@ -85,6 +100,10 @@ static bool block_is_free(const struct peer_block *block, int64_t now_ms) {
     return !block || block->length_ms == 0 || now_ms >= block->until_ms + PEER_EXPIRY_MS;
 }
 
+static bool block_is_refusal(const struct peer_block *block, int64_t now_ms) {
+    return !block_is_free(block, now_ms) && !block->is_deferred;
+}
+
 static bool block_lasts(const struct peer_block *block, int64_t now_ms) {
     return block && now_ms < block->until_ms;
 }
@@ -92,24 +111,44 @@ static bool block_lasts(const struct peer_block *block, int64_t now_ms) {
 static void block_lengthen(struct peer *row, struct peer_block *block, int64_t now_ms) {
     int32_t length_ms = block_is_free(block, now_ms) ? PEER_BLOCK_MS : block->length_ms * 2;
     assert(length_ms >= PEER_BLOCK_MS);
-    block->length_ms = length_ms < PEER_BLOCK_MS_MAX ? length_ms : PEER_BLOCK_MS_MAX;
+    block->length_ms = (int16_t)MIN(length_ms, PEER_BLOCK_MS_MAX);
+    block->is_deferred = false;
     block->until_ms = now_ms + block->length_ms;
     if (row->until_ms < block->until_ms)
         row->until_ms = block->until_ms;
 }
 
-/* Returns the block of the whole address if there is no room for the name. */
-static struct peer_block *name_add(struct peer *row, uint32_t hash, int64_t now_ms) {
-    for (int i = 0; i < PEER_NAMES_MAX; i++) {
-        if (!block_is_free(&row->names[i], now_ms))
-            continue;
-
-        /* Earlier refusals of this name may have been counted for the whole address. */
-        row->names[i] = row->whole;
-        row->names[i].hash = hash;
-        return &row->names[i];
+/*
+ * An unused block for a name without an unexpired one. Without room, it replaces the deferred name whose block
+ * ends first. NULL: all names were refused.
+ */
+static struct peer_block *name_add(const struct peers *p, struct peer *row, struct peer_login login,
+                                   int64_t now_ms) {
+    struct peer_block *block = name_find(p, row, login);
+    for (struct peer_block *at = row->names; at < row->names + PEER_NAMES_MAX; at++) {
+        if (block && block_is_free(block, now_ms))
+            break;
+        if (block_is_free(at, now_ms) || (at->is_deferred && (!block || at->until_ms < block->until_ms)))
+            block = at;
     }
-    return &row->whole;
+
+    if (block)
+        *block = (struct peer_block){.hash = name_hash_of(p, login)};
+    return block;
+}
+
+static int refused_names_count(const struct peer *row, int64_t now_ms) {
+    int count = 0;
+    for (int i = 0; i < PEER_NAMES_MAX; i++)
+        count += block_is_refusal(&row->names[i], now_ms);
+    return count;
+}
+
+/* Gives the name the block that its address has now. */
+static void name_follow_address(struct peer_block *name, const struct peer *row, bool is_deferred) {
+    name->until_ms = row->whole.until_ms;
+    name->length_ms = row->whole.length_ms;
+    name->is_deferred = is_deferred;
 }
 
 static struct peer_block *password_add(struct peer *row, uint32_t hash) {
@@ -124,8 +163,26 @@ static struct peer_block *password_add(struct peer *row, uint32_t hash) {
 
 bool peers_blocks(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
     struct peer *row = peer_find(p, address);
-    return row && (block_lasts(&row->whole, now_ms) || block_lasts(name_find(p, row, login), now_ms) ||
-                   block_lasts(password_find(p, row, login), now_ms));
+    struct peer_block *name = name_find(p, row, login);
+    if (block_lasts(name, now_ms) || block_lasts(password_find(p, row, login), now_ms))
+        return true;
+    if (!row || !block_lasts(&row->whole, now_ms) || !block_is_free(name, now_ms) ||
+        has_logged_in(p, address, login))
+        return false;
+
+    name = name_add(p, row, login, now_ms);
+    if (name)
+        name_follow_address(name, row, true);
+    return true;
+}
+
+enum peer_history peers_history(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
+    struct peer *row = peer_find(p, address);
+    if (block_is_refusal(password_find(p, row, login), now_ms))
+        return PEER_REFUSED;
+    if (block_is_refusal(name_find(p, row, login), now_ms))
+        return PEER_REFUSED;
+    return has_logged_in(p, address, login) ? PEER_ACCEPTED : PEER_NEW;
 }
 
 void peers_hold(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
@@ -134,8 +191,31 @@ void peers_hold(struct peers *p, uint64_t address, struct peer_login login, int6
     if (block_is_free(block, now_ms))
         block = name_find(p, row, login);
 
-    if (!block_is_free(block, now_ms) && block->length_ms > PEER_BLOCK_MS && block->until_ms <= now_ms)
+    if (block_is_refusal(block, now_ms) && block->length_ms > PEER_BLOCK_MS && block->until_ms <= now_ms)
         block->until_ms = now_ms + PEER_HOLD_MS;
+}
+
+bool peers_has_deferred(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
+    const struct peer_block *name = name_find(p, peer_find(p, address), login);
+    return !block_is_free(name, now_ms) && name->is_deferred;
+}
+
+/* Returns the length of the name's block. */
+static int64_t refuse_new_name(struct peers *p, struct peer *row, struct peer_login login, int64_t now_ms) {
+    const bool is_free =
+        refused_names_count(row, now_ms) < PEER_NAMES_FREE || has_logged_in(p, row->address, login);
+    struct peer_block *name = name_add(p, row, login, now_ms);
+    if (name && is_free) {
+        block_lengthen(row, name, now_ms);
+        return name->length_ms;
+    }
+
+    block_lengthen(row, &row->whole, now_ms);
+    if (name)
+        name_follow_address(name, row, false);
+    else /* a spared name without a block of its own would have unlimited guesses */
+        cache_remove(&p->logins, cache_find(&p->logins, login_key_of(p, row->address, login)));
+    return row->whole.length_ms;
 }
 
 int64_t peers_refuse(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
@@ -156,8 +236,15 @@ int64_t peers_refuse(struct peers *p, uint64_t address, struct peer_login login,
         block_lengthen(row, password ? password : password_add(row, password_hash_of(p, login)), now_ms);
 
     struct peer_block *name = name_find(p, row, login);
-    if (!name)
-        name = name_add(row, name_hash_of(p, login), now_ms);
+    if (block_is_free(name, now_ms))
+        return refuse_new_name(p, row, login, now_ms);
+
+    /* A crowd that was deferred together renews the address's block once. Each of its names waits longest. */
+    if (name->is_deferred) {
+        if (!block_lasts(&row->whole, now_ms))
+            block_lengthen(row, &row->whole, now_ms);
+        name->length_ms = PEER_BLOCK_MS_MAX;
+    }
     block_lengthen(row, name, now_ms);
     return name->length_ms;
 }
@@ -168,4 +255,10 @@ void peers_clear(struct peers *p, uint64_t address, struct peer_login login) {
     for (size_t i = 0; i < COUNT_OF(blocks); i++)
         if (blocks[i])
             *blocks[i] = (struct peer_block){0};
+
+    /* The pair becomes the newest. Without memory it is not spared. */
+    const struct cache_key key = login_key_of(p, address, login);
+    cache_remove(&p->logins, cache_find(&p->logins, key));
+    if (address != 0)
+        (void)!cache_take(&p->logins, key, 1, PEERS_LOGINS_MAX);
 }

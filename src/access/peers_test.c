@@ -11,6 +11,7 @@
 static struct peers peers;
 
 static void reset(void) {
+    peers_release(&peers);
     memset(&peers, 0, sizeof peers);
     peers_init(&peers);
 }
@@ -81,7 +82,7 @@ static int64_t refuse_names(int first, int count, int64_t now_ms) {
 TEST(only_many_refused_names_block_the_whole_address) {
     reset();
     for (int i = 0; i < 20; i++)
-        refuse_names(0, PEER_NAMES_MAX, 0);
+        refuse_names(0, PEER_NAMES_FREE, 0);
     CHECK(!peers_blocks(&peers, 7, BOB, 0));
 
     CHECK_EQ(refuse_names(100, 1, 0), 500);
@@ -111,7 +112,7 @@ TEST(other_names_do_not_displace_the_block_of_a_name) {
 
 TEST(a_name_that_gets_room_continues_the_block_of_the_address) {
     reset();
-    refuse_names(0, PEER_NAMES_MAX, 0);
+    refuse_names(0, PEER_NAMES_FREE, 0);
     CHECK_EQ(peers_refuse(&peers, 7, ALICE, 0), 500);
     peers_clear(&peers, 7, (struct peer_login){.name = STR("user-0")});
     CHECK_EQ(peers_refuse(&peers, 7, ALICE, 500), 1000);
@@ -198,4 +199,119 @@ TEST(repetitions_between_guesses_do_not_make_guessing_faster) {
         }
     }
     CHECK_EQ(guesses, 125);
+}
+
+/* ---- many clients behind one address (D13-46) ---- */
+
+#define RETIRED 50
+#define STEP_MS 250
+
+/* One try of a client with a wrong password. True: the password was checked. */
+static bool try_name(int number, const char *password, int64_t now_ms) {
+    char name[32];
+    snprintf(name, sizeof name, "user-%d", number);
+    const struct peer_login login = {str_of(name), str_of(password)};
+    if (peers_blocks(&peers, 7, login, now_ms))
+        return false;
+
+    peers_refuse(&peers, 7, login, now_ms);
+    return true;
+}
+
+static void retired_clients_try(const char *password, int64_t now_ms) {
+    for (int i = 0; i < RETIRED; i++)
+        (void)try_name(i, password, now_ms);
+}
+
+TEST(a_new_user_among_retired_clients_waits_for_one_block_at_most) {
+    static const char *const passwords[] = {"", "old"}; /* with SCRAM the password is unknown */
+    for (size_t i = 0; i < COUNT_OF(passwords); i++) {
+        for (int64_t first_ms = 0; first_ms < 100000; first_ms += 7000) {
+            int64_t now_ms = 0;
+            reset();
+            do {
+                retired_clients_try(passwords[i], now_ms);
+                now_ms += STEP_MS;
+                CHECK(now_ms <= first_ms + STEP_MS + PEER_BLOCK_MS_MAX);
+            } while (now_ms < first_ms || peers_blocks(&peers, 7, BOB, now_ms));
+        }
+    }
+}
+
+TEST(a_crowd_that_starts_at_once_blocks_its_address_only_briefly) {
+    reset();
+    for (int64_t now_ms = 0; now_ms <= 3 * PEER_BLOCK_MS; now_ms += STEP_MS)
+        retired_clients_try("", now_ms);
+    CHECK(!peers_blocks(&peers, 7, BOB, 3 * PEER_BLOCK_MS));
+    CHECK(!try_name(RETIRED - 1, "", PEER_BLOCK_MS_MAX));
+}
+
+TEST(a_deferred_name_does_not_wait_for_renewals_of_the_block) {
+    reset();
+    CHECK_EQ(refuse_names(0, 20, 0), PEER_BLOCK_MS_MAX);
+    CHECK(peers_blocks(&peers, 7, BOB, 1000));
+    CHECK(peers_has_deferred(&peers, 7, BOB, 1000));
+
+    CHECK(try_name(100, "", PEER_BLOCK_MS_MAX));
+    CHECK(peers_blocks(&peers, 7, ALICE, PEER_BLOCK_MS_MAX));
+    CHECK(!peers_blocks(&peers, 7, BOB, PEER_BLOCK_MS_MAX));
+}
+
+TEST(names_that_keep_failing_renew_only_their_own_blocks) {
+    reset();
+    for (int64_t now_ms = 0; now_ms < HOUR_MS / 4; now_ms += 1000) {
+        retired_clients_try("", now_ms);
+        CHECK(now_ms < 2 * PEER_BLOCK_MS_MAX || !peers_blocks(&peers, 7, BOB, now_ms));
+    }
+}
+
+TEST(a_block_of_the_address_spares_the_names_that_have_logged_in_from_there) {
+    reset();
+    peers_clear(&peers, 7, ALICE);
+    peers_clear(&peers, 8, BOB);
+    CHECK_EQ(refuse_names(0, 20, 0), PEER_BLOCK_MS_MAX);
+    CHECK(!peers_blocks(&peers, 7, ALICE, 0));
+    CHECK(peers_blocks(&peers, 7, BOB, 0));
+
+    CHECK_EQ(peers_refuse(&peers, 7, ALICE, 0), PEER_BLOCK_MS);
+    CHECK(peers_blocks(&peers, 7, ALICE, PEER_BLOCK_MS - 1));
+    CHECK(!peers_blocks(&peers, 7, ALICE, PEER_BLOCK_MS));
+}
+
+TEST(a_name_without_room_for_its_own_block_is_no_longer_spared) {
+    reset();
+    peers_clear(&peers, 7, ALICE);
+    refuse_names(0, PEER_NAMES_MAX, 0);
+    CHECK(!peers_blocks(&peers, 7, ALICE, 0));
+
+    CHECK_EQ(peers_refuse(&peers, 7, ALICE, 0), PEER_BLOCK_MS_MAX);
+    CHECK(peers_blocks(&peers, 7, ALICE, PEER_BLOCK_MS_MAX - 1));
+}
+
+/* repeats: it keeps a name until that was checked. */
+static int new_names_in_an_hour(bool repeats) {
+    int guesses = 0, number = 0;
+    reset();
+    for (int64_t now_ms = 0; now_ms < HOUR_MS; now_ms += STEP_MS) {
+        const bool is_checked = try_name(number, "guess", now_ms);
+        guesses += is_checked;
+        number += is_checked || !repeats;
+    }
+    return guesses;
+}
+
+TEST(a_client_that_keeps_trying_new_names_gets_one_check_in_each_block_of_the_address) {
+    const int blocks_count = 125; /* 6 in the first 31.5 s, then one in 30 s */
+    CHECK_EQ(new_names_in_an_hour(false), PEER_NAMES_FREE + blocks_count);
+    CHECK_EQ(new_names_in_an_hour(true), PEER_NAMES_FREE + blocks_count);
+}
+
+TEST(retired_clients_do_not_displace_the_old_password_of_a_user) {
+    reset();
+    for (int64_t now_ms = 0; now_ms < 200000; now_ms += STEP_MS) {
+        if (!peers_blocks(&peers, 7, ALICE_WITH("old"), now_ms))
+            peers_refuse(&peers, 7, ALICE_WITH("old"), now_ms);
+        retired_clients_try("old", now_ms);
+        CHECK(now_ms < PEER_BLOCK_MS || !peers_blocks(&peers, 7, ALICE_WITH("new"), now_ms));
+    }
 }

@@ -55,7 +55,7 @@ def bare(conn, token):
 
 def by_scram(server, user, password, bits=256, before_proof=lambda: None, exchange=in_request):
     conn, digest, first = Conn(server.bootstrap, timeout=60), f"sha{bits}", f"n={user},r=nonce"
-    conn.rq("SaslHandshake", int(exchange is in_request), {"mech": f"SCRAM-SHA-{bits}"})
+    conn.rq("SaslHandshake", int(exchange is not bare), {"mech": f"SCRAM-SHA-{bits}"})
     challenge = exchange(conn, f"n,,{first}".encode())["data"].decode()
     before_proof()
 
