@@ -143,6 +143,9 @@ void metrics_write(const struct parts *p, const struct access_user *user, FILE *
                   "Memory that requests and responses may use.", p->config->memory_budget);
     metric_single(to, GATEWAY "memory_used_bytes", METRIC_GAUGE, "Memory that requests and responses use.",
                   p->config->memory_budget - budget_free_bytes(p->budget));
+    metric_single(to, GATEWAY "memory_long_waits_total", METRIC_COUNTER,
+                  "Times that a request waited over a second for memory that all clients share.",
+                  budget_long_waits_count());
     write_limits(p, to);
     access_write_metrics(p->access, to);
     if (p->oauth)

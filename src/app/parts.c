@@ -69,6 +69,7 @@ static enum status build_loops(struct parts *p) {
     if (st)
         return st;
     budget_set_shares(p->budget, c->memory_budget / 8, request_bytes_max(c));
+    budget_describe(p->budget, "requests", "IGGY_KAFKA_MEMORY_BUDGET");
     p->loops = mem_take_zeroed((size_t)count, sizeof *p->loops);
     if (!p->loops)
         return ST_NO_MEMORY;

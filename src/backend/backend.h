@@ -42,6 +42,7 @@
 
 struct access_user;
 struct coordination;
+struct reservation;
 
 /* The beginning of most calls. Its fields are fields of the call (-fms-extensions). */
 struct backend_call {
@@ -243,6 +244,11 @@ struct backend_read {
     struct backend_read_part *parts;
     int32_t parts_count;
     int64_t bytes_max, bytes, saved_bytes; /* of all parts */
+    /*
+     * Borrowed; it has bytes_max. NULL: memory is not counted. If reservation_fit refuses a larger first batch,
+     * the call returns no records, and the parts that have some get ST_UNAVAILABLE.
+     */
+    struct reservation *memory;
     /* A backend that stores records uncompressed may apply the topic's codec, or else gzip (D2-52). */
     bool may_compress, has_all_codecs;
     /* The client waits for any record and then fetches again, so a record that arrives now may be left for the next read. */
@@ -262,6 +268,7 @@ struct backend_watch {
     struct op op;
     struct backend_read *read;
     int64_t bytes_min;
+    int64_t records_min; /* above 0: so many offsets in all parts are enough, too; embedded log only */
     int64_t deadline_ms;
     void *backend_state;
 };

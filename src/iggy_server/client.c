@@ -47,10 +47,17 @@ bool client_has_session(struct client *c) {
 
 /* ---- commands ---- */
 
+/* Responses get their memory without a wait, so those that nobody reads could take that of small requests. */
+static bool client_holds_up_others(const struct client *c) {
+    const struct iggy_server *s = c->server;
+    return c->unsent_bytes > CLIENT_UNSENT_BYTES &&
+           budget_free_bytes(s->settings.budget) < s->memory_bytes / 2;
+}
+
 static void client_update_reading(struct client *c) {
     if (!c->conn || c->closing)
         return;
-    if (c->alone || c->in_flight >= CLIENT_IN_FLIGHT)
+    if (c->alone || c->in_flight >= CLIENT_IN_FLIGHT || client_holds_up_others(c))
         conn_pause(c->conn);
     else
         conn_resume(c->conn);
@@ -64,6 +71,7 @@ void client_run_alone(struct client *c, struct command *cmd) {
 static void client_on_written(struct op *op) {
     struct command *cmd = container_of(op, struct command, write.op);
     struct client *c = cmd->client;
+    c->unsent_bytes -= cmd->reserved_bytes;
     command_free(cmd);
     c->in_flight--;
     client_update_reading(c);
@@ -78,6 +86,7 @@ static void client_on_written(struct op *op) {
 void client_send(struct client *c, struct command *cmd) {
     cmd->waiting = NULL;
     list_remove(&cmd->link);
+    c->unsent_bytes += cmd->reserved_bytes;
     if (cmd->alone)
         c->alone = false;
     if (cmd->deferred)

@@ -5,12 +5,13 @@
 #include "iggy_server/command.h"
 #include "iggy_server/session.h"
 
-#define CLIENT_IN_FLIGHT   256     /* running commands */
-#define CLIENT_DEFERRED    64      /* waiting polls */
-#define CLIENT_SILENT_MS   36000   /* a group member that sends nothing for this long is evicted */
-#define CLIENT_LOGIN_MS    60000   /* idle timeout before the login */
-#define CLIENT_IDLE_MS     3600000 /* and after it; official clients send a ping every 5 s */
-#define CLIENT_LOGIN_BYTES 65536 /* frame size before the login, so that strangers cannot use up the memory */
+#define CLIENT_IN_FLIGHT    256     /* running commands */
+#define CLIENT_DEFERRED     64      /* waiting polls */
+#define CLIENT_UNSENT_BYTES 65536   /* of responses, while half of the memory budget is used */
+#define CLIENT_SILENT_MS    36000   /* a group member that sends nothing for this long is evicted */
+#define CLIENT_LOGIN_MS     60000   /* idle timeout before the login */
+#define CLIENT_IDLE_MS      3600000 /* and after it; official clients send a ping every 5 s */
+#define CLIENT_LOGIN_BYTES  65536 /* frame size before the login, so that strangers cannot use up the memory */
 
 struct client {
     struct iggy_server *server;
@@ -22,14 +23,15 @@ struct client {
     struct client_session *session; /* held; NULL: not logged in */
     uint32_t version;               /* of the session */
     int32_t in_flight, deferred;
-    int64_t polls_bytes; /* memory of its polls whose responses were not written yet; handlers/polls.c */
-    struct link polls;   /* polls that wait until polls_bytes is smaller */
-    struct link sends;   /* sends that were not passed to the backend yet, in order; handlers/messages.c */
-    int64_t heard_ms;    /* monotonic time of the last frame, or of a check during a request */
-    bool alone;          /* a command runs alone */
-    bool ending;         /* no more frames are read */
-    bool closing;        /* client_close was called */
-    _Atomic bool left;   /* the client does not wait for responses any more; read in the work pool */
+    int64_t unsent_bytes; /* of its responses, in the memory budget */
+    int64_t polls_bytes;  /* memory of its polls whose responses were not written yet; handlers/poll_read.c */
+    struct link polls;    /* polls that wait until polls_bytes is smaller */
+    struct link sends;    /* sends that were not passed to the backend yet, in order; handlers/messages.c */
+    int64_t heard_ms;     /* monotonic time of the last frame, or of a check during a request */
+    bool alone;           /* a command runs alone */
+    bool ending;          /* no more frames are read */
+    bool closing;         /* client_close was called */
+    _Atomic bool left;    /* the client does not wait for responses any more; read in the work pool */
 };
 
 extern const struct conn_protocol client_protocol;

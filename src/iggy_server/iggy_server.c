@@ -38,7 +38,7 @@ static enum status iggy_server_listen(struct iggy_server *s) {
                  .read_ms = from->read_ms,
                  .write_ms = from->write_ms,
                  .budget = from->budget,
-                 .answers = s->polls,
+                 .answers = s->polls.large,
                  .tls = from->tls},
         .user = s,
         .loops = from->loops,
@@ -52,6 +52,7 @@ enum status iggy_server_new(const struct iggy_server_settings *settings, struct 
     if (!s)
         return ST_NO_MEMORY;
     s->settings = *settings;
+    s->memory_bytes = budget_free_bytes(settings->budget);
     /* Numbers continue above those of an earlier process, which cannot have used more than one in a millisecond. */
     int64_t now_ms = clock_wall_ms();
     uint64_t first = now_ms > 0 ? (uint64_t)now_ms : 1;
@@ -68,7 +69,7 @@ enum status iggy_server_new(const struct iggy_server_settings *settings, struct 
     if (!st && !s->per_loop)
         st = ST_NO_MEMORY;
     if (!st)
-        st = budget_new(budget_free_bytes(settings->budget) / 2, &s->polls);
+        st = records_memory_init(&s->polls, s->memory_bytes / 2, "polls of Iggy clients");
     if (!st)
         st = sessions_new(s, first, &s->sessions);
     if (!st)
@@ -107,7 +108,7 @@ void iggy_server_free(struct iggy_server *s) {
     listener_free(s->listener);
     groups_close(s->groups);
     sessions_free(s->sessions);
-    budget_free(s->polls);
+    records_memory_release(&s->polls);
     mem_free(s->per_loop);
     mem_free((void *)(uintptr_t)s->settings.cluster_id);
     mem_free((void *)(uintptr_t)s->settings.data_dir);

@@ -6,6 +6,7 @@
 
 #include "base/list.h"
 #include "iggy_server/iggy_server.h"
+#include "net/reservation.h"
 #include "net/timer.h"
 
 struct iggy_groups;
@@ -32,7 +33,8 @@ struct iggy_server {
     _Atomic uint64_t metadata_op; /* counts metadata changes: "op" and "commit" of responses */
     _Atomic uint32_t next_client; /* connection number */
     _Atomic uint32_t balanced;    /* round robin of sends that leave the partition to the server */
-    struct budget *polls;         /* owned; memory of poll responses: half of settings.budget */
+    int64_t memory_bytes;         /* of settings.budget */
+    struct records_memory polls;  /* of poll responses: half as much as settings.budget */
     _Atomic bool stopping;
     int64_t started_us;         /* wall clock */
     struct iggy_loop *per_loop; /* owned; one for each event loop */

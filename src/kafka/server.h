@@ -7,6 +7,7 @@
 #include "coordinator/coordinator.h"
 #include "kafka/kafka.h"
 #include "net/listener.h"
+#include "net/reservation.h"
 
 struct kafka {
     struct kafka_settings settings;
@@ -30,10 +31,9 @@ struct kafka {
     _Atomic int64_t extras_bytes;         /* of all requests beyond in_flight_max (kafka/session.h) */
     _Atomic int64_t pipelined_bytes;      /* of all Produce requests that came behind an unanswered request */
     _Atomic int32_t pipelining_count;     /* connections that have such requests */
-    struct budget *fetches; /* owned; records that were read for Fetches and not yet sent to the clients */
-    int64_t fetches_bytes;  /* the size of that budget */
-    _Atomic uint64_t sessions_opened; /* since the start */
-    struct client_table *clients;     /* owned; kafka/clients.h */
+    struct records_memory fetches;        /* that were read for Fetches and not yet sent to the clients */
+    _Atomic uint64_t sessions_opened;     /* since the start */
+    struct client_table *clients;         /* owned; kafka/clients.h */
 };
 
 struct kafka_loop {

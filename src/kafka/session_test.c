@@ -73,7 +73,7 @@ static void held_read(struct backend *b, struct backend_read *r) {
     (void)b;
     atomic_fetch_add(&held.reads_seen, 1);
     op_start(&r->op, NULL);
-    r->bytes = held.read_bytes;
+    r->bytes = reservation_fit(r->memory, held.read_bytes) ? held.read_bytes : 0;
     op_complete(&r->op, ST_OK);
 }
 
@@ -638,19 +638,35 @@ TEST(a_fetch_reads_once_those_before_it_are_answered) { /* B-5 */
     rig_close(&rig);
 }
 
-TEST(a_fetch_waits_for_memory_before_it_reads) {
+static void find_large_batch(void) {
+    held.read_bytes = RIG_BUDGET_BYTES / 8;
+}
+
+/* As slow consumers do. Returns the bytes. */
+static int64_t take_large_memory(const struct rig *rig) {
+    const int64_t all = budget_free_bytes(rig->kafka->fetches.large);
+    budget_force(rig->kafka->fetches.large, all);
+    return all;
+}
+
+TEST(a_fetch_waits_for_memory_only_after_it_has_found_a_large_batch) {
     struct rig rig;
     rig_open(&rig, 16, true);
-    int64_t all = budget_free_bytes(rig.kafka->fetches);
-    budget_force(rig.kafka->fetches, all - 500); /* less than the 1000 bytes that are asked for */
+    const int64_t all = take_large_memory(&rig);
     send_fetch(rig.fd, 1, 1);
-    send_metadata(rig.fd, 2);
-    wait_for(&held.topics_seen, 1);
-    CHECK_EQ(atomic_load(&held.reads_seen), 0);
-    budget_give(rig.kafka->fetches, all - 500);
     wait_for(&held.watches_seen, 1);
-    CHECK_EQ(atomic_load(&held.reads_seen), 1);
-    CHECK_EQ(budget_free_bytes(rig.kafka->fetches), all); /* who waits for records holds nothing */
+    CHECK_EQ(records_memory_used_bytes(&rig.kafka->fetches), all); /* who waits for records holds nothing */
+
+    on_loop(&rig, find_large_batch);
+    on_loop(&rig, time_out_watch);
+    while (!budget_is_short(rig.kafka->fetches.large))
+        sched_yield();
+    CHECK_EQ(atomic_load(&held.reads_seen), 2);
+    CHECK_EQ(records_memory_used_bytes(&rig.kafka->fetches), all);
+
+    budget_give(rig.kafka->fetches.large, all);
+    read_answer(rig.fd, &answer);
+    CHECK_EQ(atomic_load(&held.reads_seen), 3);
     rig_close(&rig);
 }
 
@@ -706,19 +722,21 @@ TEST(what_a_request_builds_counts_in_the_memory_budget) {
 TEST(a_fetch_that_waits_for_memory_ends_with_its_client_and_with_the_server) {
     struct rig rig;
     rig_open(&rig, 16, true);
-    int64_t all = budget_free_bytes(rig.kafka->fetches);
-    budget_force(rig.kafka->fetches, all);
+    const int64_t all = take_large_memory(&rig);
+    on_loop(&rig, find_large_batch);
     int other = rig_connect(&rig, 0);
     send_fetch(other, 1, 1);
     send_fetch(rig.fd, 1, 1);
     send_metadata(rig.fd, 2);
     wait_for(&held.topics_seen, 1);
+    wait_for(&held.reads_seen, 2);
     close(other);
     rig_stop(&rig, WAIT_MS);
     read_answer(rig.fd, &answer);
     CHECK_EQ(answer.correlation, 1);
-    budget_give(rig.kafka->fetches, all);
-    while (budget_free_bytes(rig.kafka->fetches) != all) /* what both took comes back, or this never ends */
+    CHECK_EQ(atomic_load(&held.reads_seen), 2); /* a stop reads nothing beyond the budget */
+    budget_give(rig.kafka->fetches.large, all);
+    while (records_memory_used_bytes(&rig.kafka->fetches) != 0) /* all comes back, or this never ends */
         sched_yield();
     rig_close(&rig);
 }

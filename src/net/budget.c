@@ -3,7 +3,10 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/counter.h"
+#include "base/logging.h"
 #include "base/mem.h"
+#include "net/loop.h"
 
 /*
  * While no user waits, only free_bytes is used. budget_take first increments waiting and then reads free_bytes; budget_give first adds to free_bytes
@@ -11,6 +14,7 @@
  */
 struct budget {
     int64_t bytes_max, small_bytes, finish_bytes;
+    const char *purpose, *setting;
     _Atomic int64_t free_bytes;
     _Atomic int64_t waiting[2]; /* length of each queue; only changed with the lock */
     pthread_mutex_t lock;       /* protects the next two */
@@ -18,11 +22,15 @@ struct budget {
     bool finishing;             /* one user has BUDGET_FINISH */
 };
 
+static struct counter long_waits;
+
 enum status budget_new(int64_t bytes_max, struct budget **out) {
     struct budget *b = mem_take_zeroed(1, sizeof *b);
     if (!b)
         return ST_NO_MEMORY;
     b->bytes_max = bytes_max;
+    b->purpose = "responses from Iggy";
+    b->setting = "none";
     atomic_init(&b->free_bytes, bytes_max);
     pthread_mutex_init(&b->lock, NULL);
     list_init(&b->waiters[0]);
@@ -43,6 +51,15 @@ void budget_set_shares(struct budget *b, int64_t small_bytes, int64_t finish_byt
     assert(small_bytes + finish_bytes < b->bytes_max);
     b->small_bytes = small_bytes;
     b->finish_bytes = finish_bytes;
+}
+
+void budget_describe(struct budget *b, const char *purpose, const char *setting) {
+    b->purpose = purpose;
+    b->setting = setting;
+}
+
+int64_t budget_long_waits_count(void) {
+    return counter_get(&long_waits);
 }
 
 int64_t budget_largest(const struct budget *b) {
@@ -76,6 +93,34 @@ static bool budget_serve_one(struct budget *b, struct budget_wait *wait) {
     return budget_reserve(b, wait->use, wait->bytes);
 }
 
+static void wait_on_long(struct timer *t) {
+    const struct budget_wait *wait = container_of(t, struct budget_wait, timer);
+    counter_add_shared(&long_waits, 1);
+    log_line_limited(LOG_WARN, "net", "a request has waited over a second for memory",
+                     LTEXT("for", wait->budget->purpose), LINT("bytes", wait->bytes),
+                     LTEXT("setting", wait->budget->setting));
+}
+
+static void wait_on_ended(struct op *op) {
+    struct budget_wait *wait = container_of(op, struct budget_wait, ended);
+    timer_clear(loop_timers(op->loop), &wait->timer);
+    op_complete(&wait->op, op->status);
+}
+
+/* With the lock. */
+static void wait_end(struct budget_wait *wait, enum status st) {
+    assert(wait->waiting);
+    list_remove(&wait->op.link);
+    wait->waiting = false;
+    atomic_fetch_sub(&wait->budget->waiting[budget_queue(wait->use)], 1);
+
+    wait->ended.status = st;
+    if (wait->is_timed)
+        loop_post(&wait->ended);
+    else
+        op_complete(&wait->op, st);
+}
+
 /* Serve the queues in order, as far as there are free bytes. With the lock. */
 static void budget_serve(struct budget *b) {
     for (int queue = 0; queue < 2; queue++)
@@ -83,10 +128,7 @@ static void budget_serve(struct budget *b) {
             struct budget_wait *wait = container_of(b->waiters[queue].next, struct budget_wait, op.link);
             if (!budget_serve_one(b, wait))
                 break;
-            list_remove(&wait->op.link);
-            wait->waiting = false;
-            atomic_fetch_sub(&b->waiting[queue], 1);
-            op_complete(&wait->op, ST_OK);
+            wait_end(wait, ST_OK);
         }
 }
 
@@ -108,10 +150,7 @@ static void budget_cancel(struct op *op) {
     struct budget *b = wait->budget;
     pthread_mutex_lock(&b->lock);
     if (wait->waiting) {
-        list_remove(&op->link);
-        wait->waiting = false;
-        atomic_fetch_sub(&b->waiting[budget_queue(wait->use)], 1);
-        op_complete(op, ST_CANCELED);
+        wait_end(wait, ST_CANCELED);
         budget_serve(b); /* the next one may be smaller */
     }
     pthread_mutex_unlock(&b->lock);
@@ -121,14 +160,24 @@ void budget_take(struct budget *b, struct budget_wait *wait, int64_t bytes) {
     int queue = budget_queue(wait->use);
     wait->bytes = bytes;
     wait->budget = b;
+    wait->is_timed = false;
+    wait->timer = (struct timer){0};
+    op_init(&wait->ended, wait->op.loop, wait_on_ended);
     op_start(&wait->op, budget_cancel);
+
     pthread_mutex_lock(&b->lock);
     wait->waiting = true;
     /* A user with BUDGET_FINISH comes first, because all others wait for it. */
     list_push_tail(wait->use == BUDGET_FINISH ? b->waiters[queue].next : &b->waiters[queue], &wait->op.link);
     atomic_fetch_add(&b->waiting[queue], 1);
     budget_serve(b);
+    const bool waits = wait->is_timed = wait->waiting;
     pthread_mutex_unlock(&b->lock);
+
+    /* Without memory for the timer, the wait is only not reported. */
+    if (waits)
+        (void)!timer_set(loop_timers(wait->op.loop), &wait->timer, wait_on_long,
+                         loop_now_ms(wait->op.loop) + BUDGET_LONG_WAIT_MS);
 }
 
 void budget_finished(struct budget *b, struct budget_wait *wait) {

@@ -12,6 +12,9 @@
 
 #include "base/base.h"
 #include "net/op.h"
+#include "net/timer.h"
+
+#define BUDGET_LONG_WAIT_MS 1000 /* a longer wait is counted and logged */
 
 struct budget;
 
@@ -25,8 +28,11 @@ struct budget_wait {
     struct op op;          /* ST_OK: the bytes are reserved; ST_CANCELED: op_cancel ended the wait */
     int64_t bytes;         /* set by budget_take */
     enum budget_use use;   /* set by the caller; budget_take may change BUDGET_LARGE to BUDGET_FINISH */
-    struct budget *budget; /* private to budget.c, as the next one */
+    struct budget *budget; /* private to budget.c, as the next ones */
     bool waiting;          /* op.link is in a queue */
+    bool is_timed;         /* it was not served at once, so `ended` clears the timer before op completes */
+    struct op ended;
+    struct timer timer;
 };
 
 /* Without shares, each use may reserve everything. ST_NO_MEMORY. */
@@ -35,6 +41,12 @@ void budget_free(struct budget *b); /* takes NULL */
 
 /* Before other threads use b. finish_bytes: the largest request. The sum must be below bytes_max. */
 void budget_set_shares(struct budget *b, int64_t small_bytes, int64_t finish_bytes);
+
+/* For the log line of a long wait: what the memory is for, and the setting that enlarges it. Static texts. */
+void budget_describe(struct budget *b, const char *purpose, const char *setting);
+
+/* The waits in all budgets that have lasted BUDGET_LONG_WAIT_MS, since the start. Any thread. */
+int64_t budget_long_waits_count(void);
 
 /* The largest request that always gets its memory at some time: finish_bytes; INT64_MAX without shares. Any thread. */
 int64_t budget_largest(const struct budget *b);

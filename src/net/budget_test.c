@@ -1,5 +1,7 @@
 #include "net/budget.h"
 
+#include <unistd.h>
+
 #include "base/mem.h"
 #include "net/helper_test.h"
 #include "testing/test.h"
@@ -137,6 +139,25 @@ TEST(a_canceled_waiter_reserves_nothing_and_lets_the_next_ones_pass) {
         CHECK_EQ(queue.status[i], ST_OK);
     CHECK_EQ(budget_free_bytes(queue.b), 0);
     budget_give(queue.b, 100);
+    budget_free(queue.b);
+}
+
+TEST(only_a_wait_of_over_a_second_is_counted_and_logged_with_its_setting) {
+    const int64_t before = budget_long_waits_count();
+    queue_begin(100);
+    budget_describe(queue.b, "tests", "IGGY_KAFKA_MEMORY_BUDGET");
+    test_stderr_begin();
+    loop_call(queue.loop, queue_take_all, (int64_t[]){10, 20, 70, 30});
+    while (budget_long_waits_count() == before)
+        usleep(10000);
+
+    budget_give(queue.b, 70);
+    const bool is_served = gate_wait(&queue.done, WAITERS);
+    loops_stop(&queue.loop, 1);
+    const char *log = test_stderr_end();
+    CHECK(is_served);
+    CHECK_EQ(budget_long_waits_count(), before + 1);
+    CHECK(strstr(log, "over a second for memory\" for=tests bytes=30 setting=IGGY_KAFKA_MEMORY_BUDGET"));
     budget_free(queue.b);
 }
 

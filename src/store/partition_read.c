@@ -451,6 +451,16 @@ void store_read_release(struct store_read *r) {
     *r = (struct store_read){0};
 }
 
+int64_t partition_batch_bytes(struct partition *p, int64_t offset) {
+    struct log_position at;
+    if (position_find(p, offset, true, &at) != ST_OK)
+        return 0;
+
+    const int64_t bytes = point_after(p, at.segment, offset).position - at.position;
+    position_release(&at);
+    return most(bytes, 0);
+}
+
 int64_t partition_bytes_after(struct partition *p, int64_t offset) {
     struct log_position at;
     int64_t bytes = 0, base = INT64_MIN;

@@ -431,6 +431,12 @@ int64_t partition_stored_start(struct partition *p); /* 0 until it is open */
 /* Bytes of batches from offset to the end, as far as the index knows: at least what one more read would return. Allowed on a loop. */
 int64_t partition_bytes_after(struct partition *p, int64_t offset);
 
+/*
+ * At least the size of the batch that contains offset, and at most 64 KiB more, from the index alone.
+ * 0: unknown. Blocks, because it may open the segment.
+ */
+int64_t partition_batch_bytes(struct partition *p, int64_t offset);
+
 /* The first offset of the active segment. Compaction changes no batch from there on. Allowed on a loop. */
 int64_t partition_active_start(struct partition *p);
 

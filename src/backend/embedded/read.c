@@ -9,6 +9,7 @@
 #include "backend/embedded/convert.h"
 #include "backend/embedded/embedded_impl.h"
 #include "base/mem.h"
+#include "net/reservation.h"
 
 #define LOOP_BYTES_MAX ((int64_t)1 << 20) /* that a loop copies and checks for one request */
 /* After this many partitions whose next batch did not fit, the response counts as full. */
@@ -148,7 +149,18 @@ static bool part_borrow(struct read_state *state, struct backend_read_part *part
     return true;
 }
 
-/* Read at most room bytes. The first batch of the whole call is returned in any case (KIP-74). */
+/* Whether the call's memory has room for these records. Only its first ones can exceed its limit. */
+static bool read_has_memory(const struct backend_read *r, int64_t bytes) {
+    return r->bytes > 0 || reservation_fit(r->memory, bytes);
+}
+
+/* The same before a read. A batch that the loop can read is small enough to be read in vain. */
+static bool read_may_begin(const struct backend_read *r, struct partition *p, int64_t offset, bool wait) {
+    const int64_t bytes = wait && r->bytes == 0 ? partition_batch_bytes(p, offset) : 0;
+    return read_has_memory(r, bytes > STORE_NOWAIT_BYTES_MAX ? bytes : 0);
+}
+
+/* Read at most room bytes. The first batch of the whole call may be larger (KIP-74). */
 static enum status part_fill(struct read_state *state, struct backend_read_part *part, struct read_source *s,
                              int64_t room, bool wait) {
     bool first = state->call->bytes == 0;
@@ -162,6 +174,8 @@ static enum status part_fill(struct read_state *state, struct backend_read_part 
     assert(first || s->data.bytes <= room);
     if (st || read_is_of(&s->data, state->call->format))
         return st ? st : part_take(part, s);
+    if (!read_has_memory(state->call, s->data.bytes))
+        return ST_UNAVAILABLE;
     if (state->stage == READ_ON_LOOP) {
         state->next_read = true;
         state->next_stage = READ_CACHED;
@@ -174,6 +188,26 @@ static enum status part_fill(struct read_state *state, struct backend_read_part 
         part_drop_records(part);
     }
     return st;
+}
+
+/* Gets the records of a part that has some. ST_UNAVAILABLE: there is no memory for the call's first batch. */
+static enum status part_get(struct read_state *state, struct backend_read_part *part, struct read_source *s,
+                            int64_t room, int64_t end, bool wait) {
+    const struct backend_read *r = state->call;
+    if (!read_may_begin(r, s->partition, part->offset, wait))
+        return ST_UNAVAILABLE;
+
+    if (r->bytes == 0 && s->data.runs_count == 0)
+        read_ahead_take(&state->backend->ahead,
+                        (struct predicted_read){r->connection, s->partition, part->offset, room}, &s->data);
+    const enum status st =
+        part_borrow(state, part, s, room, end, wait) ? ST_OK : part_fill(state, part, s, room, wait);
+    if (!reservation_lacks(r->memory) && (st || read_has_memory(r, part->bytes)))
+        return st;
+
+    source_drop_data(s);
+    part_drop_records(part);
+    return ST_UNAVAILABLE;
 }
 
 static enum status part_read(struct read_state *state, struct backend_read_part *part, struct read_source *s,
@@ -199,12 +233,7 @@ static enum status part_read(struct read_state *state, struct backend_read_part 
             partition_bytes_after(s->partition, part->offset) > LOOP_BYTES_MAX)
             return ST_AGAIN;
 
-        room = room > 0 ? room : 0;
-        if (r->bytes == 0 && s->data.runs_count == 0)
-            read_ahead_take(&state->backend->ahead,
-                            (struct predicted_read){r->connection, s->partition, part->offset, room},
-                            &s->data);
-        st = part_borrow(state, part, s, room, end, wait) ? ST_OK : part_fill(state, part, s, room, wait);
+        st = part_get(state, part, s, room > 0 ? room : 0, end, wait);
         if (st)
             return st;
     }

@@ -14,8 +14,8 @@ struct watched_partition {
     struct link link; /* in writer->watchers, under its lock */
     struct watch_state *state;
     struct partition_writer *writer;
-    int32_t part;  /* of the read */
-    int64_t bytes; /* counted in state->bytes for this part; under the writer's lock */
+    int32_t part;           /* of the read */
+    int64_t bytes, records; /* counted in the state's sums for this part; under the writer's lock */
 };
 
 struct watch_state {
@@ -23,7 +23,7 @@ struct watch_state {
     struct timer timer;
     struct op end; /* runs watch_end on the call's loop */
     _Atomic bool fired;
-    _Atomic int64_t bytes; /* that can be read in all parts; only counted if bytes_min is above 1 */
+    _Atomic int64_t bytes, records; /* that can be read in all parts; only counted if bytes_min is above 1 */
     enum status outcome;
     int32_t partitions_count;
     struct watched_partition partitions[];
@@ -63,6 +63,13 @@ static void watch_on_cancel(struct op *op) {
         watch_fire(w->backend_state, ST_CANCELED);
 }
 
+/* Changes a partition's share of a sum, and returns the sum. */
+static int64_t sum_update(_Atomic int64_t *sum, int64_t *share, int64_t value) {
+    const int64_t growth = value - *share;
+    *share = value;
+    return atomic_fetch_add(sum, growth) + growth;
+}
+
 /*
  * Whether the watch has enough data now. With bytes_min 1, any record after those that the read has returned is enough. Otherwise each partition adds its
  * growth to the watch's sum, so that an append looks at its own partition only. With the writer's lock.
@@ -76,12 +83,15 @@ static bool has_enough(struct watched_partition *watched) {
         return end > part->offset && end > part->high_watermark;
     if (end <= part->offset)
         return false;
+
+    const int64_t records_min = state->call->records_min;
+    if (records_min > 0 && sum_update(&state->records, &watched->records, end - part->offset) >= records_min)
+        return true;
+
     int64_t bytes = partition_bytes_after(p, part->offset);
     if (bytes > part->bytes_max)
         bytes = part->bytes_max;
-    int64_t growth = bytes - watched->bytes;
-    watched->bytes = bytes;
-    return atomic_fetch_add(&state->bytes, growth) + growth >= state->call->bytes_min;
+    return sum_update(&state->bytes, &watched->bytes, bytes) >= state->call->bytes_min;
 }
 
 void watchers_wake(struct partition_writer *w, bool deleted) {

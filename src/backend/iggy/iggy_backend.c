@@ -188,8 +188,12 @@ static enum status bridge_build(struct bridge *b) {
         st = budget_new(cap, &b->decoding_small);
     if (!st)
         st = budget_new(ANSWERS_BYTES, &b->answers);
-    if (!st)
+    if (!st) {
+        static const char setting[] = "IGGY_KAFKA_MEMORY_BUDGET, IGGY_KAFKA_IGGY_MAX_MESSAGE_SIZE";
+        budget_describe(b->decoding, "batches for Iggy", setting);
+        budget_describe(b->decoding_small, "batches for Iggy", setting);
         budget_set_shares(b->answers, ANSWERS_SMALL_BYTES, ANSWERS_LARGEST_BYTES);
+    }
     if (!st)
         st = ends_new(&b->ends);
     if (!st)

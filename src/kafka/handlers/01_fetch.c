@@ -1,12 +1,14 @@
 /*
  * Fetch, v4-v18: reads record batches, or waits for them.
  *
- *   fetch_handle -> fetch_begin -> fetch_on_turn -> [no memory: fetch_on_room] -> fetch_read -> backend_read -> fetch_on_read -> enough: answer
- *                       ^                                                                                          |
- *                       +------------------------------------------------- fetch_on_wake <- backend_watch <--------+ too few records yet
+ *   fetch_handle -> fetch_begin -> fetch_on_turn -> fetch_read -> backend_read -> fetch_on_read -> enough: fetch_answer
+ *                       ^                               ^                           |     |
+ *                       |                               +------ fetch_on_room <-----+     | no memory for the first batch
+ *                       +------------------------ fetch_on_wake <- backend_watch <--------+ too few records yet
  *
  * - A waiting Fetch has no records in memory, and no frame: it keeps copies of the names that it still needs.
- * - Memory for the records is reserved before they are read, and released when the response was sent. So thousands of consumers that wake up for one large
+ * - Memory for the records is reserved before they are read, and released when the response was sent. When it is short, a response is smaller, and a
+ *   Fetch waits only for a large batch that it has found (net/reservation.h). So thousands of consumers that wake up for one large
  *   batch take turns. A Fetch reads only after all earlier requests of its connection were answered. Otherwise its records would occupy memory for which an
  *   earlier request may be waiting.
  * - It answers when min_bytes are there, when a partition has an error other than 6, -1 and the bridge's 56 (D2-40), or after max_wait_ms.
@@ -60,9 +62,8 @@ struct fetch {
     struct request *request;
     struct backend_read read;
     struct backend_watch watch;
-    struct budget_wait room;
-    int64_t room_bytes;  /* reserved in kafka->fetches */
-    int64_t worth_bytes; /* a larger response makes no sense; 0: not known yet */
+    struct reservation room; /* in kafka->fetches */
+    int64_t worth_bytes;     /* a larger response makes no sense; 0: not known yet */
     struct fetch_res out;
     void *headers;                /* owned; of hidden_epochs_apply */
     struct fetch_target *targets; /* in the order of the response */
@@ -76,6 +77,7 @@ struct fetch {
 };
 
 static void fetch_begin(struct fetch *f);
+static void fetch_wait_for_room(struct fetch *f);
 
 static int64_t smaller(int64_t a, int64_t b) {
     return a < b ? a : b;
@@ -83,15 +85,6 @@ static int64_t smaller(int64_t a, int64_t b) {
 
 static int64_t larger(int64_t a, int64_t b) {
     return a > b ? a : b;
-}
-
-/* Changes the reservation. It may exceed the budget, because the first batch may be larger than the limit (KIP-74). */
-static void fetch_set_room(struct fetch *f, int64_t bytes) {
-    if (bytes > f->room_bytes)
-        budget_force(f->request->kafka->fetches, bytes - f->room_bytes);
-    else
-        budget_give(f->request->kafka->fetches, f->room_bytes - bytes);
-    f->room_bytes = bytes;
 }
 
 /* ---- wait ---- */
@@ -125,7 +118,7 @@ static void fetch_wait(struct fetch *f) {
     struct request *r = f->request;
     if (r->frame && (r->version >= FETCH_BY_ID_FROM || fetch_copy_names(f)))
         frame_free(request_detach_frame(r));
-    fetch_set_room(f, 0);
+    reservation_set(&f->room, 0);
     f->watch = (struct backend_watch){
         .read = &f->read, .bytes_min = fetch_in(r)->min_bytes, .deadline_ms = f->deadline_ms};
     op_init(&f->watch.op, r->loop, fetch_on_wake);
@@ -182,29 +175,37 @@ static bool fetch_take(struct fetch *f) {
     return is_urgent;
 }
 
+static void fetch_answer(struct fetch *f) {
+    struct request *r = f->request;
+    fetch_turn_end(request_fetch_turn(r), &f->read, f->first_part, fetch_in(r)->max_bytes);
+    f->read.next_part = fetch_turn_next(request_fetch_turn(r), &f->read, f->first_part);
+
+    const int64_t now_us = clock_us();
+    fetch_window_end(request_fetch_window(r), f->read.bytes + f->read.saved_bytes,
+                     backend_distance(r->kafka->settings.backend), now_us);
+    traffic_add(metrics_traffic(request_metrics(r)), now_us,
+                (int64_t[TRAFFIC_VALUES]){[TRAFFIC_BYTES_OUT] = f->read.bytes});
+
+    f->headers = hidden_epochs_apply(r, &f->out);
+    if (f->has_session)
+        fetch_session_reply(r, &f->out);
+    else
+        fetch_reply(r, &f->out);
+}
+
 static void fetch_on_read(struct op *op) {
     struct fetch *f = container_of(op, struct fetch, read.op);
-    struct request *r = f->request;
-    bool is_urgent = fetch_take(f);
-    fetch_set_room(f, f->read.bytes);
+    const bool cannot_wait = fetch_take(f) || request_must_end(f->request);
+    reservation_set(&f->room, f->read.bytes);
+
     const int64_t found_bytes = f->read.bytes + f->read.saved_bytes;
-    bool is_enough = found_bytes >= fetch_in(r)->min_bytes || (f->is_woken && found_bytes > 0);
-    if (is_urgent || is_enough || f->answer_now || request_must_end(r)) {
-        fetch_turn_end(request_fetch_turn(r), &f->read, f->first_part, fetch_in(r)->max_bytes);
-        f->read.next_part = fetch_turn_next(request_fetch_turn(r), &f->read, f->first_part);
-        const int64_t now_us = clock_us();
-        fetch_window_end(request_fetch_window(r), found_bytes, backend_distance(r->kafka->settings.backend),
-                         now_us);
-        traffic_add(metrics_traffic(request_metrics(r)), now_us,
-                    (int64_t[TRAFFIC_VALUES]){[TRAFFIC_BYTES_OUT] = f->read.bytes});
-        f->headers = hidden_epochs_apply(r, &f->out);
-        if (f->has_session)
-            fetch_session_reply(r, &f->out);
-        else
-            fetch_reply(r, &f->out);
-    } else {
+    const bool is_enough = found_bytes >= fetch_in(f->request)->min_bytes || (f->is_woken && found_bytes > 0);
+    if (!cannot_wait && reservation_lacks(&f->room))
+        fetch_wait_for_room(f);
+    else if (cannot_wait || is_enough || f->answer_now)
+        fetch_answer(f);
+    else
         fetch_wait(f);
-    }
 }
 
 static void fetch_read(struct fetch *f) {
@@ -230,16 +231,6 @@ static void fetch_read(struct fetch *f) {
 
 /* ---- reserve memory ---- */
 
-static void fetch_on_room(struct op *op) {
-    struct fetch *f = container_of(op, struct fetch, room.op);
-    f->request->parked = NULL;
-    if (op->status == ST_OK)
-        f->room_bytes = f->read.bytes_max;
-    else
-        fetch_set_room(f, f->read.bytes_max); /* the server stops: this is the last response */
-    fetch_read(f);
-}
-
 /*
  * How much to read at most. With a response that is larger than what the network carries in one round trip, the client waits longer for the first byte, and
  * the data leaves the processor's caches: with 6 partitions, 1 MiB was 1.4 times as fast as 6. When memory is short, several reads must find room.
@@ -255,24 +246,41 @@ static int64_t fetch_bytes_max(struct fetch *f) {
         f->worth_bytes = smaller(larger(near, in->min_bytes), BYTES_MAX);
     }
 
-    const struct kafka *k = f->request->kafka;
-    const int64_t free_bytes = budget_free_bytes(k->fetches), room = larger(free_bytes / 4, BYTES_LEAST);
+    const struct records_memory *memory = f->room.memory;
+    const int64_t room = larger(budget_free_bytes(memory->large) / 4, BYTES_LEAST);
     const int64_t window =
-        fetch_window_bytes(request_fetch_window(f->request), &f->read, k->fetches_bytes - free_bytes);
-    return smaller(smaller(room, larger(f->worth_bytes, window)), in->max_bytes);
+        fetch_window_bytes(request_fetch_window(f->request), &f->read, records_memory_used_bytes(memory));
+    return smaller(smaller(room, larger(f->worth_bytes, window)), larger(in->max_bytes, 0));
+}
+
+static void fetch_on_room(struct op *op) {
+    struct fetch *f = container_of(op, struct fetch, room.wait.op);
+    f->request->parked = NULL;
+    if (reservation_resume(&f->room))
+        fetch_read(f);
+    else if (request_has_client(f->request))
+        fetch_answer(f); /* the server stops: the errors of the last read make the client try again */
+    else
+        request_no_reply(f->request);
+}
+
+static void fetch_wait_for_room(struct fetch *f) {
+    struct request *r = f->request;
+    assert(f->read.bytes == 0);
+    if (!request_has_client(r)) {
+        request_no_reply(r);
+        return;
+    }
+
+    f->read.bytes_max = fetch_bytes_max(f);
+    r->parked = &f->room.wait.op;
+    reservation_wait(&f->room, f->read.bytes_max, r->loop, fetch_on_room);
 }
 
 static void fetch_on_turn(struct request *r) {
     struct fetch *f = r->state;
-    f->read.bytes_max = request_has_client(r) ? fetch_bytes_max(f) : 0;
-    if (f->read.bytes_max <= 0 || budget_try(r->kafka->fetches, f->read.bytes_max)) {
-        f->room_bytes = larger(f->read.bytes_max, 0);
-        fetch_read(f);
-        return;
-    }
-    op_init(&f->room.op, r->loop, fetch_on_room);
-    r->parked = &f->room.op;
-    budget_take(r->kafka->fetches, &f->room, f->read.bytes_max);
+    f->read.bytes_max = reservation_begin(&f->room, request_has_client(r) ? fetch_bytes_max(f) : 0);
+    fetch_read(f);
 }
 
 static void fetch_begin(struct fetch *f) {
@@ -396,7 +404,7 @@ static void fetch_at_end(struct request *r) {
     struct fetch *f = r->state;
     backend_read_release(r->kafka->settings.backend, &f->read);
     mem_free(f->headers);
-    fetch_set_room(f, 0);
+    reservation_set(&f->room, 0);
     if (f->has_session)
         fetch_session_done(r);
 }
@@ -406,6 +414,8 @@ void fetch_handle(struct request *r) {
     if (!f || !fetch_session_begin(r, &f->has_session))
         return;
     f->request = r;
+    f->room.memory = &r->kafka->fetches;
+    f->read.memory = &f->room;
     r->state = f;
     r->at_end = fetch_at_end;
     if (!fetch_fill(f) || !fetch_rotate(f))

@@ -30,7 +30,7 @@ static enum status kafka_listener_bind(struct kafka *k, const struct kafka_liste
                  .read_ms = settings->read_ms,
                  .write_ms = settings->write_ms,
                  .budget = settings->budget,
-                 .answers = k->fetches,
+                 .answers = k->fetches.large,
                  .tls = from->tls},
         .user = l,
         .loops = settings->loops,
@@ -184,14 +184,13 @@ enum status kafka_new(const struct kafka_settings *settings, struct kafka **out,
         return ST_NO_MEMORY;
     k->settings = *settings;
     k->memory_bytes = budget_free_bytes(settings->budget);
-    k->fetches_bytes = k->memory_bytes / 2;
     k->node_id = settings->node_id;
     char *cluster_id = mem_text(str_of(settings->cluster_id));
     k->cluster_id = cluster_id ? str_of(cluster_id) : STR_NULL;
     k->clients = client_table_new();
     enum status st = cluster_id && k->clients ? ST_OK : ST_NO_MEMORY;
     if (!st)
-        st = budget_new(k->fetches_bytes, &k->fetches);
+        st = records_memory_init(&k->fetches, k->memory_bytes / 2, "records for Kafka consumers");
     if (!st)
         st = kafka_init_groups(k);
     if (st)
@@ -280,7 +279,7 @@ void kafka_free(struct kafka *k) {
         metrics_free(k->per_loop[i].metrics);
     mem_free(k->per_loop);
     client_table_free(k->clients);
-    budget_free(k->fetches);
+    records_memory_release(&k->fetches);
     offset_expiry_free(k->offset_expiry);
     groups_free(k->groups);
     group_topics_free(k->group_topics);

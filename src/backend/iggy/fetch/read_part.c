@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/logging.h"
 #include "net/loop.h"
+#include "net/reservation.h"
 
 #define TRIES_MAX         6     /* claims of a part in one round */
 #define START_AFTER_CRASH 65537 /* with Iggy's default offset_reservation_lease */
@@ -217,6 +218,12 @@ static bool part_is_at_end(const struct read_part *p, const struct known_end *kn
     return t->reading->call->comes_back && t->reading->round_us - known->checked_us <= PAGE_FRESH_US;
 }
 
+/* The expected size of its next message. */
+static int64_t part_message_bytes(const struct read_part *p) {
+    const struct partition_metadata *seen = &p->topic->metadata->partitions[p->call->partition];
+    return p->message_bytes > 0 ? p->message_bytes : metadata_message_bytes(seen);
+}
+
 /* The first claim of a round. */
 static void claim_init(struct read_part *p) {
     const struct read_topic *t = p->topic;
@@ -232,8 +239,7 @@ static void claim_init(struct read_part *p) {
     claim->comes_back = r->call->comes_back;
     claim->trusts_waits = (r->call->comes_back || r->has_watched) && !p->ask_anyway;
 
-    const struct partition_metadata *seen = &t->metadata->partitions[p->call->partition];
-    claim->size.message_bytes = p->message_bytes > 0 ? p->message_bytes : metadata_message_bytes(seen);
+    claim->size.message_bytes = part_message_bytes(p);
     claim->size.bytes = claim->room_bytes = MAX(MIN(p->call->bytes_max, t->left_bytes), 0);
 
     /*
@@ -277,13 +283,15 @@ void read_part_claim(struct read_part *p, struct link *led) {
     read_part_find_position(p);
     const int64_t offset = claim->chunks.count > 0 ? claim->place.offset : p->position.read_from;
 
-    /* Without bytes for this partition, the consumer asks again. */
+    /* Without bytes for this partition, the consumer asks again. Without memory, Iggy would send it in vain. */
     const bool is_first = p->tries++ == 0, is_at_end = is_first && part_is_at_end(p, &known);
-    if (is_at_end ||
-        (is_first && t->left_bytes <= 0 && t->left_bytes < t->bytes_max && offset < known.offset)) {
+    const bool has_backlog = is_first && !is_at_end && offset < known.offset;
+    const bool is_left_out = has_backlog && t->left_bytes <= 0 && t->left_bytes < t->bytes_max;
+    if (is_at_end || is_left_out ||
+        (has_backlog && r->in_round && !reservation_fit(r->call->memory, part_message_bytes(p)))) {
         p->tries = 0;
         p->unconfirmed = !is_at_end && (p->unconfirmed || p->woken);
-        part_answer(p, &(struct page_outcome){.end = known.offset, .is_left_out = !is_at_end});
+        part_answer(p, &(struct page_outcome){.end = known.offset, .is_left_out = is_left_out});
         return;
     }
 

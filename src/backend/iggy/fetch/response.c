@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"
+#include "net/reservation.h"
 
 /* A response that lacks less than this share of its size is not filled with a copy of some records. */
 #define NEARLY_FULL_DIVISOR 8
@@ -40,7 +41,7 @@ static bool part_lacks_room(const struct read_part *p, int64_t topic_bytes) {
 }
 
 void reading_fill(struct reading *r) {
-    if (loop_now_ms(r->loop->loop) >= r->call->deadline_ms)
+    if (loop_now_ms(r->loop->loop) >= r->call->deadline_ms || reservation_lacks(r->call->memory))
         return;
 
     for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
@@ -163,10 +164,10 @@ static const struct chunk *part_give_records(struct read_part *p) {
     for (int32_t i = 0; !st && i < chunks->count; i++) {
         const int64_t next = chunks->all[i]->next;
         st = part_fit(p, i, offset, MIN(call->bytes_max - call->bytes, out->bytes_max - out->bytes));
-        if (st)
+        const struct chunk *c = chunks->all[i];
+        if (st || (call->bytes == 0 && !reservation_fit(call->memory, (int64_t)c->batch.len)))
             break;
 
-        const struct chunk *c = chunks->all[i];
         p->records[out->records_count++] = (struct bytes){c->batch.ptr, (int32_t)c->batch.len};
         out->bytes += (int64_t)c->batch.len;
         call->bytes += (int64_t)c->batch.len;
