@@ -9,10 +9,14 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "net/conn_impl.h"
 #include "net/loop.h"
 #include "net/loop_impl.h"
+
+/* A loop begins no further step of a TLS handshake when these have taken so long since it polled its sockets. */
+#define HANDSHAKES_US_MAX 1000
 
 static_assert(sizeof(struct conn) <= 1024, "10,000 idle connections take 10 MB");
 
@@ -89,6 +93,30 @@ static void conn_shake(struct conn *c) {
     }
 }
 
+/* A signature takes about a millisecond, so a crowd of new clients would hold up those that are connected. */
+void conn_shake_in_turn(struct conn *c) {
+    static _Thread_local struct {
+        uint64_t polls_count;
+        int64_t us; /* since that poll */
+    } spent;
+    assert(conn_tls_is_shaking(c) && !c->closing);
+
+    if (spent.polls_count != loop_polls_count(conn_loop(c))) {
+        spent.polls_count = loop_polls_count(conn_loop(c));
+        spent.us = 0;
+    }
+    if (spent.us >= HANDSHAKES_US_MAX) {
+        if (c->armed)
+            conn_poll(c, 0);
+        loop_post_later(&c->resume);
+        return;
+    }
+
+    const int64_t began_us = clock_us();
+    conn_shake(c);
+    spent.us += clock_us() - began_us;
+}
+
 static void conn_on_event(uv_poll_t *handle, int err, int events) {
     struct conn *c = handle->data;
     if (err) {
@@ -99,7 +127,10 @@ static void conn_on_event(uv_poll_t *handle, int err, int events) {
         return;
     }
     if (!c->opened) {
-        conn_shake(c);
+        if (c->home->on_shaken)
+            conn_shake(c); /* the gateway's own connection serves many clients */
+        else if (!link_in_list(&c->resume.link))
+            loop_post_later(&c->resume);
         return;
     }
     bool read = (events & UV_READABLE) || ((events & UV_WRITABLE) && conn_tls_wants_write(c));

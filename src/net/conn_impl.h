@@ -87,7 +87,7 @@ struct conn {
     int64_t granted_bytes; /* reserved by wait for the next frame in stash */
     uint8_t *stash;        /* owned; input that is not parsed yet; NULL: none */
     uint32_t stash_at, stash_end;
-    struct op resume; /* continues with the stash */
+    struct op resume; /* continues with the stash, or with the TLS handshake */
     int64_t idle_ms;
     enum conn_deadline deadline;
     int64_t deadline_ms;
@@ -103,6 +103,9 @@ struct conn {
     int64_t sent_ms;    /* when it has last accepted some */
     struct conn_pace write_pace;
 };
+
+/* The next step of a client's TLS handshake, now or from `resume` after the loop's next poll. */
+void conn_shake_in_turn(struct conn *c);
 
 /* Serve a connection that was accepted from peer. ST_NO_MEMORY: the caller still owns fd. Any thread. */
 enum status conn_new(struct conn_home *home, int fd, const char *peer) MUST_USE;

@@ -184,6 +184,11 @@ static void conn_go_on(struct conn *c) {
 
 static void conn_on_resume(struct op *op) {
     struct conn *c = container_of(op, struct conn, resume);
+    if (conn_tls_is_shaking(c)) {
+        conn_shake_in_turn(c);
+        return;
+    }
+
     conn_go_on(c);
     if (conn_tls_has_more(c) && conn_reads(c)) {
         conn_read(c);
