@@ -17,10 +17,11 @@
 #include "store/store_image.h"
 #include "store/store_impl.h"
 
-#define MIB             ((int64_t)1024 * 1024)
-#define SPARE_BYTES_MAX (256 * MIB)
-#define SPARE_SHARE     20 /* 1/20 of the disk stays free, up to SPARE_BYTES_MAX */
-#define BUFFER_BYTES    ((int64_t)128 * 1024)
+#define MIB                ((int64_t)1024 * 1024)
+#define SPARE_BYTES_MAX    (256 * MIB)
+#define SPARE_SHARE        20        /* 1/20 of the disk stays free, up to SPARE_BYTES_MAX */
+#define UNSYNCED_BYTES_MAX (8 * MIB) /* of a segment */
+#define BUFFER_BYTES       ((int64_t)128 * 1024)
 
 static enum status described(const struct backup_target *t, enum status st) {
     return st ? store_refuse(t->error, st, "%s: can't be written: %s", t->path, store_cause(st)) : ST_OK;
@@ -225,9 +226,11 @@ enum status backup_target_append(struct backup_target *t, const struct segment_c
         st = file_write_flat(t->segment_fd, buffer, size, at);
     }
 
-    /* Gigabytes of unwritten pages would delay the server's syncs. */
+    /* The server's syncs wait for all that the disk has queued, so the copy must not run ahead of it. */
     if (!st)
         sync_file_range(t->segment_fd, from, to - from, SYNC_FILE_RANGE_WRITE);
+    if (!st && from / UNSYNCED_BYTES_MAX != to / UNSYNCED_BYTES_MAX)
+        st = file_sync(t->segment_fd);
     return described(t, st);
 }
 
