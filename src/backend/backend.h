@@ -44,6 +44,9 @@ struct access_user;
 struct coordination;
 struct reservation;
 
+/* The work for a call's further parts takes turns with that of other calls, in each queue that they share (B-74). */
+#define BACKEND_BULK_AFTER 16
+
 /* The beginning of most calls. Its fields are fields of the call (-fms-extensions). */
 struct backend_call {
     struct op op;

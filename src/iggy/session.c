@@ -24,12 +24,13 @@ void iggy_session_init(struct iggy_session *s, const struct iggy_session_config 
     s->version = version;
     s->numbers = numbers;
     list_init(&s->queued);
+    list_init(&s->queued_bulk);
     list_init(&s->sent);
     list_init(&s->failed);
 }
 
 void iggy_session_release(struct iggy_session *s) {
-    struct link *lists[] = {&s->queued, &s->sent, &s->failed};
+    struct link *lists[] = {&s->queued, &s->queued_bulk, &s->sent, &s->failed};
     if (!s->config)
         return;
     for (size_t i = 0; i < COUNT_OF(lists); i++)
@@ -108,6 +109,8 @@ void iggy_session_disconnected(struct iggy_session *s) {
         call_fail(s, call_of(s->sent.next));
     while (!list_empty(&s->queued))
         call_fail(s, call_of(s->queued.next));
+    while (!list_empty(&s->queued_bulk))
+        call_fail(s, call_of(s->queued_bulk.next));
 }
 
 void iggy_session_log_out(struct iggy_session *s) {
@@ -120,7 +123,7 @@ void iggy_session_call(struct iggy_session *s, struct iggy_call *call) {
     call->was_sent = false;
     call->link = (struct link){0};
     call->state = IGGY_CALL_QUEUED;
-    list_push_tail(&s->queued, &call->link);
+    list_push_tail(call->is_bulk ? &s->queued_bulk : &s->queued, &call->link);
     if (call->body.bytes > IGGY_FRAME_BYTES_MAX - IGGY_HEADER_BYTES)
         call_fail(s, call);
 }
@@ -214,9 +217,11 @@ static struct iggy_call *cancel_send(struct iggy_session *s, int64_t now_ms) {
 }
 
 struct iggy_call *iggy_session_upcoming(const struct iggy_session *s) {
-    if (s->phase != IGGY_READY || s->in_flight >= s->config->in_flight_max || list_empty(&s->queued))
+    const bool takes_bulk = list_empty(&s->queued) || (!s->was_bulk && !list_empty(&s->queued_bulk));
+    const struct link *queue = takes_bulk ? &s->queued_bulk : &s->queued;
+    if (s->phase != IGGY_READY || s->in_flight >= s->config->in_flight_max || list_empty(queue))
         return NULL;
-    return call_of(s->queued.next);
+    return call_of(queue->next);
 }
 
 struct iggy_call *iggy_session_output(struct iggy_session *s, int64_t now_ms) {
@@ -226,9 +231,11 @@ struct iggy_call *iggy_session_output(struct iggy_session *s, int64_t now_ms) {
         return call_send(s, &s->own, now_ms);
     if (s->phase == IGGY_READY && s->cancels_count > 0)
         return cancel_send(s, now_ms);
-    if (!iggy_session_upcoming(s))
+    struct iggy_call *c = iggy_session_upcoming(s);
+    if (!c)
         return NULL;
-    struct iggy_call *c = call_of(list_pop_head(&s->queued));
+    list_remove(&c->link);
+    s->was_bulk = c->is_bulk;
     list_push_tail(&s->sent, &c->link);
     s->in_flight++;
     return call_send(s, c, now_ms);

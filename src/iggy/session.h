@@ -6,8 +6,8 @@
  *   iggy_session_connected -> login -> list of nodes -> READY -> END: close the socket, and call
  *                          -> BindSession (0.12) ----->               iggy_session_disconnected
  *
- * Calls are sent once, in the order of iggy_session_call, and answered in any order. The caller decides
- * whether and where to repeat one.
+ * Calls are sent once, in the order of iggy_session_call, and answered in any order. Bulk calls have their own
+ * queue, which takes turns with the other. The caller decides whether and where to repeat a call.
  *
  * After each input, tick and iggy_session_call:
  *   while (iggy_session_next(s, &in, &event)) ..
@@ -47,6 +47,7 @@ struct iggy_call {
     struct wbuf body;                      /* as encoded for the session's version */
     struct iggy_partition_context context; /* 0.12: for sends, polls and offsets */
     uint64_t number; /* 0: the session sets a new one. Otherwise that of an earlier try in this session */
+    bool is_bulk;    /* one of very many, which later calls may overtake */
 
     uint8_t head[IGGY_HEADER_BYTES]; /* what to write in front of body */
     enum iggy_call_state state;
@@ -112,7 +113,8 @@ struct iggy_session {
     uint32_t version;
     struct iggy_identity identity;
     struct iggy_numbers *numbers;
-    struct link queued, sent, failed;
+    struct link queued, queued_bulk, sent, failed;
+    bool was_bulk; /* the call that was sent last */
     int32_t in_flight;
     struct iggy_call own; /* login, bind, cluster metadata, ping or logout: one at a time */
     struct iggy_call cancel;

@@ -170,7 +170,7 @@ static enum status request_encode(struct iggy_request *r) {
         r->command = command;
 
     wbuf_release(&r->call.body);
-    r->call = (struct iggy_call){.command = command, .context = r->context};
+    r->call = (struct iggy_call){.command = command, .context = r->context, .is_bulk = r->is_bulk};
     return request_encode_body(r, in);
 }
 

@@ -75,6 +75,7 @@ struct iggy_request {
 
     /* A response that is too large counts as lost. With this flag, payload is its first part (D2-80). */
     bool accepts_truncated;
+    bool is_bulk; /* one of very many for one client, which later requests may overtake (B-74) */
 
     uint32_t code, version; /* out: Iggy's error code, 0: success; version: of the layouts */
     bool may_have_landed;   /* the server may have executed it */

@@ -16,18 +16,20 @@
 #define COMPACTION_NICENESS 10
 
 struct kind {
-    const char *name;    /* of its threads */
-    int threads_max;     /* 0: the argument of work_start */
-    int threads_count;   /* with those that are being started */
-    pthread_cond_t more; /* the queue has work, or the threads must end */
-    struct link queue;   /* struct work, oldest first */
-    int busy_count;      /* threads that have taken work */
+    const char *name;              /* of its threads */
+    int threads_max;               /* 0: the argument of work_start */
+    int threads_count;             /* with those that are being started */
+    pthread_cond_t more;           /* the queue has work, or the threads must end */
+    struct link queue, bulk_queue; /* struct work, oldest first */
+    bool was_bulk;                 /* the work that was started last */
+    int busy_count;                /* threads that have taken work */
 };
-#define KIND(kind, text, count)                 \
-    [kind] = {.name = (text),                   \
-              .threads_max = (count),           \
-              .more = PTHREAD_COND_INITIALIZER, \
-              .queue = {&pool.kinds[kind].queue, &pool.kinds[kind].queue}}
+#define KIND(kind, text, count)                                            \
+    [kind] = {.name = (text),                                              \
+              .threads_max = (count),                                      \
+              .more = PTHREAD_COND_INITIALIZER,                            \
+              .queue = {&pool.kinds[kind].queue, &pool.kinds[kind].queue}, \
+              .bulk_queue = {&pool.kinds[kind].bulk_queue, &pool.kinds[kind].bulk_queue}}
 
 static struct {
     pthread_mutex_t lock;
@@ -49,9 +51,12 @@ static struct {
 
 /* NULL: the thread must end. With the lock. */
 static struct work *work_next(struct kind *kind) {
-    while (list_empty(&kind->queue) && !(pool.stopping && pool.unfinished_count == 0))
+    while (list_empty(&kind->queue) && list_empty(&kind->bulk_queue) &&
+           !(pool.stopping && pool.unfinished_count == 0))
         pthread_cond_wait(&kind->more, &pool.lock);
-    struct link *l = list_pop_head(&kind->queue);
+
+    kind->was_bulk = list_empty(&kind->queue) || (!kind->was_bulk && !list_empty(&kind->bulk_queue));
+    struct link *l = list_pop_head(kind->was_bulk ? &kind->bulk_queue : &kind->queue);
     return l ? container_of(l, struct work, link) : NULL;
 }
 
@@ -168,7 +173,7 @@ void work_submit(enum work_kind kind, struct work *w, work_fn *run) {
     struct kind *k = &pool.kinds[kind];
     pthread_mutex_lock(&pool.lock);
     w->run = run;
-    list_push_tail(&k->queue, &w->link);
+    list_push_tail(w->is_bulk ? &k->bulk_queue : &k->queue, &w->link);
     pool.unfinished_count++;
     const bool has_free_thread = k->busy_count < k->threads_count;
     pthread_mutex_unlock(&pool.lock);

@@ -28,6 +28,7 @@ enum work_kind {
 struct work {
     work_fn *run;
     struct link link;
+    bool is_bulk; /* one of very many for one client. Such work and the other work of its kind take turns */
 };
 
 /*
@@ -42,6 +43,6 @@ void work_set_threads(enum work_kind kind, int threads_count);
 /* Run everything that was submitted, also by other work, and end the threads. Blocks. */
 void work_stop(void);
 
-/* Queue w, which must stay in place until run is called. Work of one kind starts in this order. run must not wait for other work. Any thread. */
+/* Queue w, which must stay in place until run is called. Work of one kind starts in this order, unless is_bulk differs. run must not wait for other work. Any thread. */
 void work_submit(enum work_kind kind, struct work *w, work_fn *run);
 #endif

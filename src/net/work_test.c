@@ -36,6 +36,27 @@ TEST(work_stop_runs_all_that_was_submitted_in_the_order_of_submission) {
         CHECK_EQ(order[i], i);
 }
 
+static void submit_bulk_and_then_others(struct work *first) {
+    static struct numbered_work w[100];
+    (void)first;
+    for (int i = 0; i < 100; i++) {
+        w[i] = (struct numbered_work){.w.is_bulk = i < 97, .number = i};
+        work_submit(WORK_RECORDS, &w[i].w, note_order);
+    }
+}
+
+TEST(bulk_work_and_other_work_take_turns) {
+    static const int first[] = {0, 97, 1, 98, 2, 99, 3, 4};
+    struct work start = {0};
+    order_count = 0;
+    CHECK_EQ(work_start(1), ST_OK);
+    work_submit(WORK_RECORDS, &start, submit_bulk_and_then_others);
+    work_stop();
+
+    CHECK_EQ(order_count, 100);
+    CHECK_MEM(order, first, sizeof first);
+}
+
 struct again {
     struct work w;
     int runs;

@@ -448,6 +448,7 @@ static void item_queue(struct embedded *b, struct append_item *item) {
     if (submit) {
         kind = write_kind(w, item);
         w->is_writing = true;
+        w->write_work.is_bulk = append_item_is_bulk(item);
         w->write_topic = topic_ref(item->topic);
         writer_bind(w, b, item->partition);
     }

@@ -30,6 +30,10 @@ struct append_call {
     struct append_item items[];
 };
 
+static inline bool append_item_is_bulk(const struct append_item *item) {
+    return item - item->call->items >= BACKEND_BULK_AFTER;
+}
+
 static inline uint8_t item_format(const struct append_item *item) {
     return item->call->append->format == FORMAT_IGGY ? STORE_FORMAT_IGGY : STORE_FORMAT_KAFKA;
 }

@@ -116,6 +116,8 @@ static void sync_submit(struct partition_writer *w) {
 static bool sync_begin(struct embedded *b, struct topic *t, struct partition *p, struct link *written) {
     struct partition_writer *w = writer_of(p);
     pthread_mutex_lock(&w->lock);
+    const bool is_wide =
+        written && append_item_is_bulk(container_of(written->next, struct append_item, link));
     if (written) {
         gathering_add(&b->journal.gathering, items_weight(written), has_urgent(written));
         list_move_all(&w->unsynced, written);
@@ -124,6 +126,7 @@ static bool sync_begin(struct embedded *b, struct topic *t, struct partition *p,
     const bool is_new = !w->is_syncing;
     if (is_new) {
         w->is_syncing = true;
+        w->sync_work.is_bulk = is_wide;
         atomic_fetch_add(&b->syncing_count, 1);
         w->sync_topic = topic_ref(t);
         writer_bind(w, b, p);

@@ -3,7 +3,6 @@
 import contextlib
 import os
 import select
-import socket
 import struct
 from pathlib import Path
 
@@ -11,6 +10,7 @@ import pytest
 
 from tests.server.hostile.conftest import MIB, reads_nothing
 from tests.server.hostile.iggy_client import P12, Client, deferred_body, fetch_body, poll_body, topic_body
+from tests.server.neighbours.arrivals import arrival, note_arrivals
 from tests.support.asks import connect, write
 from tests.support.kwire import mktopic
 from tests.support.metrics import metrics
@@ -21,7 +21,6 @@ pytestmark = pytest.mark.spread
 
 WHERE = ident("kafka") + ident("t")
 LONGEST_WAIT_US = 500_000_000
-SO_TIMESTAMPNS = 35
 
 
 @pytest.fixture
@@ -58,12 +57,6 @@ def is_answered(client):
     return bool(select.select([client.socket], [], [], 0)[0])
 
 
-def arrival(client):
-    """When the kernel got the next response."""
-    _, ((_, _, stamp),), _, _ = client.socket.recvmsg(1, 64, socket.MSG_PEEK)
-    return struct.unpack("qq", stamp)
-
-
 def test_a_ping_does_not_wait_for_large_polls_on_its_event_loop(start):
     server, conn, client = start(THREADS=1, MEMORY_BUDGET="2GiB")
     sender = client()
@@ -71,20 +64,19 @@ def test_a_ping_does_not_wait_for_large_polls_on_its_event_loop(start):
         sender.send_messages("kafka", "t", b"\2\4" + bytes(4), [(0, 1, b"x" * 100_000, b"")] * 10)
 
     pollers = [client() for _ in range(4)]
-    for one in pollers:
-        one.socket.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
+    note_arrivals(*(poller.socket for poller in pollers))
 
     # The ping comes from a new connection, so the loop reads it only after it has begun the polls.
     server.pause()
     for poller in pollers:
         send(poller, "poll_messages", poll_body(count=1000, where=WHERE))
     late = client(login=False)
-    late.socket.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
+    note_arrivals(late.socket)
     send(late, "ping", b"")
     server.resume()
 
-    pinged = arrival(late)
-    assert [arrival(poller) > pinged for poller in pollers] == [True] * 4
+    pinged = arrival(late.socket)
+    assert [arrival(poller.socket) > pinged for poller in pollers] == [True] * 4
     assert [count_of(poller.decode(poller.receive())) for poller in pollers] == [200] * 4
 
 

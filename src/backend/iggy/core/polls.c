@@ -19,6 +19,7 @@ static void poll_send(struct poll_request *p) {
                                .deadline_ms = r->deadline_ms,
                                .for_offsets = r->for_offsets,
                                .awaits_restart = r->awaits_restart,
+                               .is_bulk = r->is_bulk,
                                .copy = p->surveyed > 0                 ? p->surveyed
                                        : p->repeats == 0               ? p->copy
                                        : p->repeats <= p->copies_count ? p->repeats

@@ -207,6 +207,7 @@ static void round_begin(struct reading *r) {
     assert(!r->in_round && !r->watch && r->asking == 0);
     r->in_round = true;
     r->is_served = false;
+    r->led_count = 0;
     r->round_us = clock_us();
     round_share_bytes(r);
 

@@ -39,7 +39,10 @@ static void topic_claim(struct read_topic *t) {
             read_part_claim(p, &led);
     }
 
-    const struct request_terms terms = read_topic_terms(t);
+    struct request_terms terms = read_topic_terms(t);
+    terms.earlier_count = t->reading->led_count;
+    for (const struct link *l = led.next; l != &led; l = l->next)
+        t->reading->led_count++;
     page_requests_start(&terms, &led);
 }
 

@@ -100,6 +100,7 @@ struct reading {
     bool in_round;
     int64_t round_us;      /* when the last one began */
     int32_t asking;        /* parts that it waits for */
+    int32_t led_count;     /* reads that it has started */
     bool is_served;        /* a node has answered in it */
     int32_t pages_ahead;   /* to read for each part of its response */
     struct timer patience; /* with slow nodes, and at the deadline */

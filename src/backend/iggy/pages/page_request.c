@@ -270,7 +270,7 @@ static struct page_request *request_new(const struct request_terms *terms, struc
 /* A poll is for one partition, and finds its primary itself. */
 void page_requests_start(const struct request_terms *terms, struct link *reads) {
     const bool fetches = metadata_fetches(terms->metadata);
-    while (!list_empty(reads)) {
+    for (int32_t number = terms->earlier_count; !list_empty(reads); number++) {
         struct link same;
         int32_t count = 0, primary = 0;
         list_init(&same);
@@ -289,7 +289,7 @@ void page_requests_start(const struct request_terms *terms, struct link *reads) 
 
         struct page_request *r = request_new(terms, &same, count);
         if (r && !fetches)
-            page_request_poll(r);
+            page_request_poll(r, number >= BACKEND_BULK_AFTER);
         else if (r && primary < 0)
             request_locate(r);
         else if (r)

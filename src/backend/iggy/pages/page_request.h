@@ -40,6 +40,7 @@ struct request_terms {
     uint64_t connection;             /* of the consumer that leads */
     int64_t began_ms;                /* when that consumer began to read */
     int64_t bytes_max;               /* of a FetchMessages */
+    int32_t earlier_count;           /* reads that the same round of a Fetch has started */
 };
 
 /* Takes over the reads, which are linked by request_link. All or none are of the kind SHARED_WAIT. */
@@ -101,7 +102,7 @@ void page_request_finish(struct page_request *r);
 
 /* fetch.c and poll.c: ask for all parts that are not settled. page_request_judge follows, perhaps at once. */
 void page_request_fetch(struct page_request *r);
-void page_request_poll(struct page_request *r);
+void page_request_poll(struct page_request *r, bool is_bulk);
 
 /* answers.c: the server has answered for a part. Its frame or that of the request holds the messages. */
 void request_part_answer(struct request_part *p, const struct message_page *page);

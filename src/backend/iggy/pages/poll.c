@@ -19,11 +19,12 @@ static void part_on_page(struct op *op) {
     page_request_judge(p->request);
 }
 
-void page_request_poll(struct page_request *r) {
+void page_request_poll(struct page_request *r, bool is_bulk) {
     assert(r->parts_count == 1 && !page_request_waits(r));
     struct request_part *p = &r->parts[0];
     p->poll.body.count = (uint32_t)p->read->count;
     p->poll.body.strategy = (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)p->offset};
     p->poll.request.deadline_ms = r->deadline_ms;
+    p->poll.request.is_bulk = is_bulk;
     poll_start(&p->poll, r->loop, r->metadata, (uint32_t)p->partition, part_on_page);
 }

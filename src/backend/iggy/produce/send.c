@@ -123,6 +123,7 @@ static void send_request(struct lane *lane) {
 
     lane->request = (struct iggy_request){.writer = lane->producer->writer,
                                           .deadline_ms = deadline_of(first),
+                                          .is_bulk = first - first->call->parts >= BACKEND_BULK_AFTER,
                                           .tail = lane->tail,
                                           .tail_count = lane->sent_count - 1,
                                           .extend = lane->is_repeated ? NULL : send_extend,
