@@ -26,6 +26,7 @@ from compare.rounds import FAILURES
 from . import report
 from .children import Child
 from .clients import Bystander
+from .controls import Controls
 from .goal import FAILED
 from .machine import Usage
 from .rows import ROWS, SERVERS, WARM_UP, Row
@@ -36,7 +37,7 @@ FULL, QUICK = (3, 4), (1, 2)  # rounds, and the seconds of a run
 VIEWS = Views(report.LEGEND, report.row_text, report.markdown, None, report.summary)
 
 
-def run_beside(bystander: Bystander, site: Site, row: Row, work: Work, seconds: float) -> Run:
+def run_beside(bystander: Bystander, controls: Controls, site: Site, row: Row, work: Work, seconds: float) -> Run:
     """The bystander runs until the neighbour has finished. The value is the neighbour's rate."""
 
     def neighbour(pipe: Connection) -> None:
@@ -48,6 +49,7 @@ def run_beside(bystander: Bystander, site: Site, row: Row, work: Work, seconds: 
     reset_peak_memory(site.subject.pid)
     usage = Usage(site, [child.pid for child in bystander.children])
     bystander.start()
+    controls.start()
 
     with contextlib.ExitStack() as stack:
         rate, cpu_seconds = Child(stack, "the neighbour", neighbour).answer()
@@ -57,7 +59,7 @@ def run_beside(bystander: Bystander, site: Site, row: Row, work: Work, seconds: 
     if row.unit and not rate > 0:
         raise RuntimeError("the neighbour has achieved nothing")
     figures[FAILED] = sum(found.failed_count for found in delays.values())
-    delays_ms = {operation: found.ms for operation, found in delays.items()}
+    delays_ms = {operation: found.ms for operation, found in delays.items()} | controls.delays_ms()
     return Run(rate, 0, peak_memory_mb(site.subject.pid), more=figures, delays_ms=delays_ms)
 
 
@@ -69,12 +71,13 @@ def measure_server(sites: Sites, name: str, row: Row, repeats: int, seconds: flo
         if failed := [operation for operation, found in bystander.stop().items() if found.failed_count]:
             raise RuntimeError(f"without a neighbour, the bystander fails in: {', '.join(failed)}")
 
+        controls = Controls(stack, site, bystander.window)
         runs, work = [], row.prepare(site)
         for number in range(repeats):
             if number and row.is_renewed:
                 site.delete_topics()
                 work = row.prepare(site)
-            runs.append(run_beside(bystander, site, row, work, seconds))
+            runs.append(run_beside(bystander, controls, site, row, work, seconds))
         return runs
 
 

@@ -19,10 +19,10 @@ class Figures(NamedTuple):
     longest_ms: float
 
 
-def figures_of(result: Result, server: str) -> dict[str, Figures]:
+def figures_of(result: Result, server: str, operations: tuple[str, ...] = OPERATIONS) -> dict[str, Figures]:
     """By operation, from the delays of all rounds together. With fewer than 100, the p99 is the longest."""
     found = {}
-    for operation in OPERATIONS:
+    for operation in (one for one in operations if one in result.runs[server][0].delays_ms):
         delays = sorted(ms for run in result.runs[server] for ms in run.delays_ms[operation])
         found[operation] = Figures(delays[math.ceil(len(delays) * 99 / 100) - 1], delays[-1])
     return found

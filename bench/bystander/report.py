@@ -4,6 +4,8 @@ import statistics
 
 from compare.results import Result, Results
 
+from .clients import OPERATIONS
+from .controls import CONTROLS
 from .goal import LONGEST_MS_MAX, P99_MS_MAX, failed_count, figures_of, verdict, worst_of
 from .machine import DISK_READ, DISK_WRITTEN, PRESSURES, SHARES
 from .rows import ROWS
@@ -13,8 +15,7 @@ Delays are in ms, as p99/longest of all rounds together. The first pair is that 
 The goal is {P99_MS_MAX}/{LONGEST_MS_MAX}, or no more than on Kafka. CPU is in percent of all cores. Pressure is the
 percentage of the time in which some task waited. The neighbour's rate and these shares are means of the rounds."""
 
-COLUMNS = ("neighbour", "server", "p99 ms", "longest ms", "worst", "goal", "neighbour's rate", "peak MB",
-           "CPU %: broker, Iggy, clients, idle", "pressure %: CPU, I/O")
+COLUMNS = ("neighbour", "server", "p99 ms", "longest ms", "worst", "goal", "controls' p99 ms", "neighbour's rate")
 ABSENT = "has no such neighbour"
 
 
@@ -31,6 +32,10 @@ def rate(result: Result, server: str) -> str:
 def failed_remark(result: Result, server: str) -> str:
     count = failed_count(result, server)
     return f"{count:,} failed" if count else ""
+
+
+def controls_text(result: Result, server: str) -> str:
+    return joined(*(f"{name} {found.p99_ms:,.0f}" for name, found in figures_of(result, server, CONTROLS).items()))
 
 
 def lacking(result: Result) -> list[str]:
@@ -52,12 +57,13 @@ def server_lines(result: Result, server: str) -> list[str]:
                   f"peak {result.memory_mb(server):,.0f} MB")
 
     operations = [f"{name} {p99:.0f}/{longest:.0f}" for name, (p99, longest) in figures_of(result, server).items()]
-    rounds = " ".join(f"{max(map(max, run.delays_ms.values())):.0f}" for run in result.runs[server])
+    rounds = " ".join(f"{max(max(run.delays_ms[one]) for one in OPERATIONS):.0f}" for run in result.runs[server])
     shares, others = ([f"{label} {mean(result, server, label)}" for label in labels]
                       for labels in (SHARES, (*PRESSURES, DISK_READ, DISK_WRITTEN)))
 
     return [f"  {server:11}{f'{worst.p99_ms:.0f}/{worst.longest_ms:.0f}':12} {head}",
             f"{'':26}{joined(*operations)}; longest of each round {rounds}",
+            f"{'':26}p99 of the controls: {controls_text(result, server)}",
             f"{'':26}CPU: {joined(*shares)}; {joined(*others)}"]
 
 
@@ -83,17 +89,15 @@ def server_cells(result: Result, server: str) -> list[str]:
     slowest = max(figures, key=lambda operation: figures[operation].p99_ms)
     goal = verdict(result, server).replace("MISSED", "**missed**")
 
-    shares, pressures = (joined(*(mean(result, server, label) for label in labels)) for labels in (SHARES, PRESSURES))
     return [server, f"{worst.p99_ms:,.0f}", f"{worst.longest_ms:,.0f}", joined(slowest, failed_remark(result, server)), goal,
-            rate(result, server), f"{result.memory_mb(server):,.0f}", shares, pressures]
+            controls_text(result, server), rate(result, server)]
 
 
 def markdown(results: Results) -> str:
     table = [list(COLUMNS), ["---"] * len(COLUMNS)]
     for result in results.rows:
         lines = [server_cells(result, server) for server in result.runs]
-        remarks = dict.fromkeys(result.failures, "**the run has failed**") | dict.fromkeys(lacking(result), ABSENT)
-        lines += [[server, "", "", "", "", remark, "", "", ""] for server, remark in remarks.items()]
+        lines += [[server, "", "", "", "**the run has failed**", "", ""] for server in result.failures]
         table += [["" if number else result.title, *cells] for number, cells in enumerate(lines)]
 
     assert all(len(cells) == len(COLUMNS) for cells in table)
