@@ -31,7 +31,7 @@ from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.spread
 
-RELEASES, UNTRIMMED_RELEASE = ("bc2fb807", "eb1382ec", "505e5669", "8c11f9c"), "2d23a3d"
+RELEASES, UNTRIMMED_RELEASE = ("18bf62dd", "bc2fb807", "eb1382ec", "505e5669", "8c11f9c"), "2d23a3d"
 COMMITS = 40  # for each gateway, after each step
 CHANGES = 40  # for each gateway, after each step
 KINDS = [

@@ -22,7 +22,7 @@ HISTORIES = [
     pytest.param("kafka", 8, "cluster", 20, marks=[*ALONE, pytest.mark.build(None)]),  # the control
 ]
 
-LAST_RELEASE = "bc2fb807"  # 0.6.0
+LAST_RELEASE = "18bf62dd"  # 0.7.0
 IDEMPOTENT_CLIENTS = "java", "franz-go", "librdkafka-idempotent"
 QUICK_CLIENTS = "franz-go", "sarama-idempotent", "librdkafka-idempotent"  # the start of Java takes longer than an event
 KILLS = {"round_trip_ms": 20, "only": ["kill_gateway"]}
