@@ -100,9 +100,16 @@ static void login_on_delayed(struct timer *t) {
 static void login_refuse(struct access_login *l) {
     struct access *a = l->access;
     pthread_mutex_lock(&a->lock);
+    const bool is_spared = peers_spares(block_list_of(l), l->address, login_to_block(l), now_ms(l));
     const bool has_waited = peers_has_deferred(block_list_of(l), l->address, login_to_block(l), now_ms(l));
     l->blocked_ms = peers_refuse(block_list_of(l), l->address, login_to_block(l), now_ms(l));
     pthread_mutex_unlock(&a->lock);
+
+    /* A name that does not exist would be blocked now, and must look the same. */
+    if (is_spared) {
+        login_end(l, ST_POLICY);
+        return;
+    }
 
     /* A gateway that checks a crowd of deferred names here holds one of its slots for each delay. */
     int64_t delay_ms = has_waited ? PEER_BLOCK_MS : l->blocked_ms;
@@ -118,11 +125,11 @@ static void login_refuse(struct access_login *l) {
 
 static void login_on_slot(struct op *op);
 
-/* With the lock. Logins that were refused before get half of the slots, because their checks can take seconds. */
+/* With the lock. Logins that were refused before get a quarter of the slots, because their checks can take seconds. */
 static bool slot_take(struct access *a, int history) {
     const bool is_refused = history == PEER_REFUSED;
     if (a->running >= a->settings.checks_max ||
-        (is_refused && a->running_refused >= (a->settings.checks_max + 1) / 2))
+        (is_refused && a->running_refused >= (a->settings.checks_max + 3) / 4))
         return false;
 
     a->running++;

@@ -44,7 +44,7 @@ struct access_user {
  * One login. The caller sets the fields up to the empty line. What they point to must stay valid until op is done. op.status:
  *   ST_OK             user is set
  *   ST_LOGIN_REFUSED  the name, password or token is wrong
- *   ST_POLICY         not checked: the name is blocked at this address, or it is new to an address that is blocked
+ *   ST_POLICY         the name is blocked at this address; or the address is, and the name is new or its password wrong
  *   ST_TIMED_OUT      not checked: no slot was free in time
  *   others            not checked; the client should retry
  */

@@ -306,7 +306,7 @@ static void call_start_as(struct rig *rig, struct call *c, int number, const cha
     call_start(rig, c, peer, password);
 }
 
-TEST(logins_that_were_refused_before_leave_half_of_the_slots) {
+TEST(logins_that_were_refused_before_leave_slots_for_the_others) {
     struct rig rig;
     struct call refused[2], good;
     rig_open(&rig, 2, HOUR_MS);
@@ -318,7 +318,7 @@ TEST(logins_that_were_refused_before_leave_half_of_the_slots) {
     }
 
     for (int i = 0; i < 2; i++)
-        call_start_as(&rig, &refused[i], 10 + i, "broken");
+        call_start_as(&rig, &refused[i], 10 + i, "wrong");
     wait_for(&fake.begun);
     call_cancel(&refused[1]);
     call_start(&rig, &good, PEER_A, "good");
@@ -328,7 +328,7 @@ TEST(logins_that_were_refused_before_leave_half_of_the_slots) {
         sem_post(&fake.may_end);
     CHECK_EQ(call_end(&refused[1]), ST_CANCELED); /* so it had no slot */
     CHECK_EQ(call_end(&good), ST_OK);
-    CHECK_EQ(call_end(&refused[0]), ST_NO_MEMORY);
+    CHECK_EQ(call_end(&refused[0]), ST_LOGIN_REFUSED);
     rig_close(&rig);
 }
 

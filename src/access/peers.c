@@ -8,6 +8,8 @@
 #include "base/be.h"
 #include "base/random.h"
 
+#define CREDIT_MS ((int64_t)PEER_NAMES_MAX * PEER_BLOCK_MS_MAX)
+
 static_assert(PEER_BLOCK_MS_MAX <= INT16_MAX, "a block keeps its length in 16 bits");
 
 void peers_init(struct peers *p) {
@@ -161,14 +163,24 @@ static struct peer_block *password_add(struct peer *row, uint32_t hash) {
     return block;
 }
 
+static bool address_has_credit(const struct peer *row, int64_t now_ms) {
+    return row->repaid_ms - now_ms < CREDIT_MS;
+}
+
+static void address_charge(struct peer *row, int64_t now_ms) {
+    row->repaid_ms = MIN(MAX(row->repaid_ms, now_ms) + PEER_BLOCK_MS_MAX, now_ms + 2 * CREDIT_MS);
+}
+
 bool peers_blocks(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
     struct peer *row = peer_find(p, address);
     struct peer_block *name = name_find(p, row, login);
     if (block_lasts(name, now_ms) || block_lasts(password_find(p, row, login), now_ms))
         return true;
-    if (!row || !block_lasts(&row->whole, now_ms) || !block_is_free(name, now_ms) ||
+    if (!row || !block_lasts(&row->whole, now_ms) || block_is_refusal(name, now_ms) ||
         has_logged_in(p, address, login))
         return false;
+    if (!block_is_free(name, now_ms))
+        return !address_has_credit(row, now_ms);
 
     name = name_add(p, row, login, now_ms);
     if (name)
@@ -176,11 +188,15 @@ bool peers_blocks(struct peers *p, uint64_t address, struct peer_login login, in
     return true;
 }
 
+bool peers_spares(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
+    const struct peer *row = peer_find(p, address);
+    return row && block_lasts(&row->whole, now_ms) && has_logged_in(p, address, login);
+}
+
 enum peer_history peers_history(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
     struct peer *row = peer_find(p, address);
-    if (block_is_refusal(password_find(p, row, login), now_ms))
-        return PEER_REFUSED;
-    if (block_is_refusal(name_find(p, row, login), now_ms))
+    if (block_is_refusal(login.password.len > 0 ? password_find(p, row, login) : name_find(p, row, login),
+                         now_ms))
         return PEER_REFUSED;
     return has_logged_in(p, address, login) ? PEER_ACCEPTED : PEER_NEW;
 }
@@ -210,6 +226,7 @@ static int64_t refuse_new_name(struct peers *p, struct peer *row, struct peer_lo
         return name->length_ms;
     }
 
+    address_charge(row, now_ms);
     block_lengthen(row, &row->whole, now_ms);
     if (name)
         name_follow_address(name, row, false);
@@ -241,6 +258,7 @@ int64_t peers_refuse(struct peers *p, uint64_t address, struct peer_login login,
 
     /* A crowd that was deferred together renews the address's block once. Each of its names waits longest. */
     if (name->is_deferred) {
+        address_charge(row, now_ms);
         if (!block_lasts(&row->whole, now_ms))
             block_lengthen(row, &row->whole, now_ms);
         name->length_ms = PEER_BLOCK_MS_MAX;

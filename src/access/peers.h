@@ -11,6 +11,9 @@
  *   - a new name that meets the block is deferred: it is blocked until that block would end, however often
  *     other names renew it. If it is then refused, it gets the longest block at once
  *
+ * Deferred names pass only on credit. The address has that for PEER_NAMES_MAX refusals of new names, and gets
+ * one back in each PEER_BLOCK_MS_MAX. So in the long run, crowds of new names get no more checks than single ones.
+ *
  * A password that was refused is no new guess. Its repetitions block only that password, in the same way, so
  * clients with an old password do not keep out those with the right one.
  *
@@ -43,8 +46,9 @@ struct peer_block {
 };
 
 struct peer {
-    uint64_t address; /* from peer_address; 0: unused */
-    int64_t until_ms; /* the latest end of a block */
+    uint64_t address;  /* from peer_address; 0: unused */
+    int64_t until_ms;  /* the latest end of a block */
+    int64_t repaid_ms; /* when it has all its credit again */
     struct peer_block whole, names[PEER_NAMES_MAX], passwords[PEER_PASSWORDS_MAX];
 };
 
@@ -69,6 +73,9 @@ uint64_t peer_address(const char *text);
 /* Whether the login may not be checked now. Defers a new name that meets the block of the address. */
 bool peers_blocks(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms);
 
+/* Whether the name can be checked now only because it is spared. */
+bool peers_spares(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms);
+
 /* Whether the name was deferred, and has had no check since then. */
 bool peers_has_deferred(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms);
 
@@ -76,7 +83,7 @@ bool peers_has_deferred(struct peers *p, uint64_t address, struct peer_login log
 enum peer_history {
     PEER_ACCEPTED, /* the name has logged in */
     PEER_NEW,
-    PEER_REFUSED, /* the name or its password has a block that has not expired */
+    PEER_REFUSED, /* this password, or token, has a block that has not expired */
     PEER_HISTORIES
 };
 enum peer_history peers_history(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms);

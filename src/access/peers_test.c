@@ -306,6 +306,39 @@ TEST(a_client_that_keeps_trying_new_names_gets_one_check_in_each_block_of_the_ad
     CHECK_EQ(new_names_in_an_hour(true), PEER_NAMES_FREE + blocks_count);
 }
 
+TEST(crowds_of_new_names_get_more_checks_only_once) {
+    enum { CROWD = 110, HOURS = 3, TURN_MS = 10000 };
+    int guesses = 0, first = 0;
+    bool is_checked[CROWD] = {0};
+    reset();
+
+    /* Each name keeps trying until it was checked, and then gives its place to a new one. */
+    int numbers[CROWD];
+    for (; first < CROWD; first++)
+        numbers[first] = first;
+    for (int64_t now_ms = 0; now_ms < (int64_t)HOURS * HOUR_MS; now_ms += TURN_MS) {
+        for (int i = 0; i < CROWD; i++) {
+            numbers[i] = is_checked[i] ? first++ : numbers[i];
+            is_checked[i] = try_name(numbers[i], "", now_ms);
+            guesses += is_checked[i];
+        }
+    }
+
+    /* Free names can come back after each expiry, as they do for a single client that pauses. */
+    const int free_count = HOURS * HOUR_MS / PEER_EXPIRY_MS * PEER_NAMES_FREE;
+    CHECK(guesses > PEER_NAMES_MAX);
+    CHECK(guesses <= PEER_NAMES_MAX + HOURS * 125 + free_count);
+}
+
+TEST(only_a_password_that_was_refused_waits_with_the_refused_ones) {
+    reset();
+    CHECK_EQ(peers_history(&peers, 7, ALICE_WITH("new"), 0), PEER_NEW);
+    peers_clear(&peers, 7, ALICE_WITH("new"));
+    peers_refuse(&peers, 7, ALICE_WITH("old"), 0);
+    CHECK_EQ(peers_history(&peers, 7, ALICE_WITH("old"), 1000), PEER_REFUSED);
+    CHECK_EQ(peers_history(&peers, 7, ALICE_WITH("new"), 1000), PEER_ACCEPTED);
+}
+
 TEST(retired_clients_do_not_displace_the_old_password_of_a_user) {
     reset();
     for (int64_t now_ms = 0; now_ms < 200000; now_ms += STEP_MS) {

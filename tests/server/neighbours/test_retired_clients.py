@@ -44,8 +44,8 @@ def test_a_block_of_the_address_spares_known_users_and_delays_new_ones_once(tmp_
 
         # A right password, a wrong one and a name that does not exist look alike.
         assert by_scram(server, "newcomer", "right") == BLOCKED
-        assert try_all(server, ["forgetful", "unknown"]) == [BLOCKED] * 2
         assert by_scram(server, "known", "right") == ACCEPTED
+        assert try_all(server, ["forgetful", "unknown", "known"]) == [BLOCKED] * 3
 
         # These first refusals renew the block of the address, but not the newcomer's.
         clock.advance(1)
@@ -85,7 +85,7 @@ def test_stock_clients_with_old_passwords_lock_nobody_out_also_after_a_restart(k
         for is_last in False, True:
             wait_until(lambda: metrics(broker)["logins_total"][(("outcome", "refused"),)] >= 25, seconds=120, pause=0.3)
             with stock_client(server, ROOT_USER, ROOT_PASSWORD) as client:
-                wait_until(lambda client=client: is_admitted(client), seconds=180)
+                wait_until(lambda client=client: is_admitted(client), seconds=60)
 
             if not is_last:
                 assert broker.stop() == 0
