@@ -5,6 +5,7 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -15,8 +16,7 @@
 #include "net/loop.h"
 #include "net/loop_impl.h"
 
-/* A loop begins no further step of a TLS handshake when these have taken so long since it polled its sockets. */
-#define HANDSHAKES_US_MAX 1000
+#define HANDSHAKES_US_MIN 1000 /* that clients' TLS handshakes may take between two polls of a loop */
 
 static_assert(sizeof(struct conn) <= 1024, "10,000 idle connections take 10 MB");
 
@@ -93,19 +93,25 @@ static void conn_shake(struct conn *c) {
     }
 }
 
-/* A signature takes about a millisecond, so a crowd of new clients would hold up those that are connected. */
+/*
+ * A signature takes about a millisecond, so a crowd of new clients would hold up those that are connected. While
+ * handshakes wait, they get as much of the loop's time as all other work.
+ */
 void conn_shake_in_turn(struct conn *c) {
     static _Thread_local struct {
         uint64_t polls_count;
-        int64_t us; /* since that poll */
-    } spent;
+        int64_t left_us; /* until the next poll */
+        int64_t full_us; /* when a handshake first had to wait for that poll; 0: none had to */
+    } turn;
     assert(conn_tls_is_shaking(c) && !c->closing);
 
-    if (spent.polls_count != loop_polls_count(conn_loop(c))) {
-        spent.polls_count = loop_polls_count(conn_loop(c));
-        spent.us = 0;
+    if (turn.polls_count != loop_polls_count(conn_loop(c))) {
+        turn.polls_count = loop_polls_count(conn_loop(c));
+        turn.left_us = MAX(turn.full_us ? clock_us() - turn.full_us : 0, HANDSHAKES_US_MIN);
+        turn.full_us = 0;
     }
-    if (spent.us >= HANDSHAKES_US_MAX) {
+    if (turn.left_us <= 0) {
+        turn.full_us = turn.full_us ? turn.full_us : clock_us();
         if (c->armed)
             conn_poll(c, 0);
         loop_post_later(&c->resume);
@@ -114,7 +120,7 @@ void conn_shake_in_turn(struct conn *c) {
 
     const int64_t began_us = clock_us();
     conn_shake(c);
-    spent.us += clock_us() - began_us;
+    turn.left_us -= clock_us() - began_us;
 }
 
 static void conn_on_event(uv_poll_t *handle, int err, int events) {
@@ -127,8 +133,9 @@ static void conn_on_event(uv_poll_t *handle, int err, int events) {
         return;
     }
     if (!c->opened) {
-        if (c->home->on_shaken)
-            conn_shake(c); /* the gateway's own connection serves many clients */
+        /* The gateway's own connection serves many clients. A handshake that has its signature must not time out. */
+        if (c->home->on_shaken || conn_tls_has_sent(c))
+            conn_shake(c);
         else if (!link_in_list(&c->resume.link))
             loop_post_later(&c->resume);
         return;

@@ -183,6 +183,7 @@ void conn_report_end(struct conn *c); /* call on_reading_end, once */
 enum status conn_tls_new(struct conn *c, const char *name) MUST_USE;
 void conn_tls_free(struct conn *c);
 bool conn_tls_is_shaking(const struct conn *c);
+bool conn_tls_has_sent(const struct conn *c);
 bool conn_tls_wants_write(const struct conn *c);
 bool conn_tls_has_more(const struct conn *c);
 const char *conn_tls_failed(const struct conn *c);

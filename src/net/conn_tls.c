@@ -59,6 +59,10 @@ bool conn_tls_is_shaking(const struct conn *c) {
     return c->tls && c->tls->shaking;
 }
 
+bool conn_tls_has_sent(const struct conn *c) {
+    return c->tls && BIO_number_written(SSL_get_wbio(c->tls->ssl)) > 0;
+}
+
 bool conn_tls_wants_write(const struct conn *c) {
     return c->tls && c->tls->wants_write;
 }
