@@ -20,7 +20,7 @@
 #define MIB                ((int64_t)1024 * 1024)
 #define SPARE_BYTES_MAX    (256 * MIB)
 #define SPARE_SHARE        20        /* 1/20 of the disk stays free, up to SPARE_BYTES_MAX */
-#define UNSYNCED_BYTES_MAX (8 * MIB) /* of a segment */
+#define UNSYNCED_BYTES_MAX (8 * MIB) /* earlier segments were started, and are ahead in the queue */
 #define BUFFER_BYTES       ((int64_t)128 * 1024)
 
 static enum status described(const struct backup_target *t, enum status st) {
@@ -229,8 +229,11 @@ enum status backup_target_append(struct backup_target *t, const struct segment_c
     /* The server's syncs wait for all that the disk has queued, so the copy must not run ahead of it. */
     if (!st)
         sync_file_range(t->segment_fd, from, to - from, SYNC_FILE_RANGE_WRITE);
-    if (!st && from / UNSYNCED_BYTES_MAX != to / UNSYNCED_BYTES_MAX)
+    t->unsynced_bytes += to - from;
+    if (!st && t->unsynced_bytes >= UNSYNCED_BYTES_MAX) {
         st = file_sync(t->segment_fd);
+        t->unsynced_bytes = 0;
+    }
     return described(t, st);
 }
 

@@ -21,7 +21,8 @@ struct backup_target {
     bool has_other_owner;
     struct stat source_catalog; /* its owner gets the copy */
     struct run_file run;
-    int64_t spare_bytes; /* stay free on the disk */
+    int64_t unsynced_bytes; /* of records, since the last sync */
+    int64_t spare_bytes;    /* stay free on the disk */
 };
 
 /* Take a new or empty folder. Release *t also after an error. ST_EXISTS; ST_INVALID: in the source. */

@@ -114,9 +114,9 @@ def test_a_request_for_one_partition_overtakes_one_for_hundreds_in_a_session_wit
 def test_a_backup_syncs_its_copy_as_it_goes(deploy, preload, tmp_path):
     server = deploy("embedded", FSYNC="never")
     with connect(server) as conn:
-        assert mktopic(conn, "t") == 0
-        for _ in range(35):
-            write(conn, "t", [b"x" * 1_000_000])
+        assert mktopic(conn, "t", 10) == 0
+        for number in range(40):
+            write(conn, "t", [b"x" * 1_000_000], number % 10)
 
     wrapper = preload("storage/durability/counted_calls", CALLS=tmp_path)
     subprocess.run([*wrapper, binary(), "backup", tmp_path / "copy"], env=environment({"DATA_DIR": server.data}), check=True)
