@@ -4,6 +4,7 @@ on ../compare.
 rows        the neighbours, and the servers that have them
 sites       the servers of a row, and their topics
 clients     the bystander
+controls    use the disk and Iggy without the broker
 readers, writers, crowds, chores
             the neighbours; work has the parts that they share
 children    the processes in which the bystander and a neighbour run

@@ -1,7 +1,7 @@
 """The figures of a row, and the verdict.
 
 The goal: beside each neighbour, the bystander's p99 is at most 100 ms and its longest delay at most 1 s, or no
-more than on Kafka in the same run. Both figures are those of its worst operation, and no operation may fail."""
+more than on Kafka in the same run. That holds for each operation, and none may fail."""
 
 import math
 from typing import NamedTuple
@@ -48,6 +48,12 @@ def verdict(result: Result, server: str) -> str:
     if ours.p99_ms <= P99_MS_MAX and ours.longest_ms <= LONGEST_MS_MAX:
         return "met"
 
-    kafka = worst_of(result, "kafka") if "kafka" in result.runs else Figures(0, 0)
-    is_level = ours.p99_ms <= max(P99_MS_MAX, kafka.p99_ms) and ours.longest_ms <= max(LONGEST_MS_MAX, kafka.longest_ms)
+    if "kafka" not in result.runs or failed_count(result, "kafka"):
+        return "MISSED"
+
+    kafka = figures_of(result, "kafka")
+    is_level = all(
+        p99_ms <= max(P99_MS_MAX, kafka[operation].p99_ms) and longest_ms <= max(LONGEST_MS_MAX, kafka[operation].longest_ms)
+        for operation, (p99_ms, longest_ms) in figures_of(result, server).items()
+    )
     return "met, by Kafka's" if is_level else "MISSED"
