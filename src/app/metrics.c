@@ -14,8 +14,8 @@
 #include "iggy_server/iggy_server.h"
 #include "kafka/service/service.h"
 #include "mapping/record_map.h"
-#include "net/budget.h"
 #include "net/listener.h"
+#include "net/reservation.h"
 #include "oauth/oauth.h"
 
 /* ---- topics and groups ---- */
@@ -146,6 +146,10 @@ void metrics_write(const struct parts *p, const struct access_user *user, FILE *
     metric_single(to, GATEWAY "memory_long_waits_total", METRIC_COUNTER,
                   "Times that a request waited over a second for memory that all clients share.",
                   budget_long_waits_count());
+    metric_single(
+        to, GATEWAY "memory_short_reads_total", METRIC_COUNTER,
+        "Reads for consumers that got a smaller response, because others held the memory for records.",
+        reservation_short_reads_count());
     write_limits(p, to);
     access_write_metrics(p->access, to);
     if (p->oauth)

@@ -77,9 +77,9 @@ static void finish_on_loop(struct op *op) {
     client_send(cmd->client, cmd);
 }
 
-/* With the response, if there is one, in write.out. */
+/* With the response, if there is one, in write.out. Its memory counts until it is written. */
 static void command_finish(struct command *cmd) {
-    cmd->reserved_bytes = (int64_t)(cmd->write.out.bytes + cmd->arena.taken_bytes); /* until it is written */
+    cmd->reserved_bytes = (int64_t)(cmd->write.out.bytes - cmd->tail_bytes + cmd->arena.taken_bytes);
     if (cmd->reserved_bytes > 0)
         budget_force(cmd->server->settings.budget, cmd->reserved_bytes);
     if (loop_current() == cmd->loop) {
@@ -152,6 +152,7 @@ static enum status response_write(struct command *cmd, const struct response *re
     }
     memcpy(start, bytes, SIZE_END);
     le_set32(start + SIZE_OFFSET, (uint32_t)w->bytes);
+    cmd->tail_bytes = response->tail ? response->tail->bytes : 0;
     return ST_OK;
 }
 

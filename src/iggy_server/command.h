@@ -45,6 +45,7 @@ struct command {
     struct conn_write write;
     struct op back_on_loop;
     struct work work;
+    size_t tail_bytes;      /* of the response: the messages of a poll, which have their own memory */
     int64_t reserved_bytes; /* of the memory budget, for the response */
     bool alone, deferred, canceled;
     bool no_response;

@@ -2,11 +2,19 @@
 
 #include <sys/param.h>
 
+#include "base/counter.h"
+
 #define SMALL_SHARE 4 /* the small part is 1/4 of the memory */
 
 /* Of the small part's free bytes, a batch that was found may have 1/8, and a read that may find none 1/256. */
 #define BATCH_SHARE 8
 #define READ_SHARE  256
+
+static struct counter short_reads;
+
+int64_t reservation_short_reads_count(void) {
+    return counter_get(&short_reads);
+}
 
 enum status records_memory_init(struct records_memory *m, int64_t bytes_max, const char *purpose) {
     m->bytes_max = bytes_max;
@@ -45,6 +53,13 @@ int64_t reservation_begin(struct reservation *r, int64_t wanted_bytes) {
     r->part = r->memory->large;
     if (budget_try(r->part, wanted_bytes)) {
         r->bytes = wanted_bytes;
+        return r->bytes;
+    }
+
+    counter_add_shared(&short_reads, 1);
+    const int64_t half_bytes = MIN(budget_free_bytes(r->part) / 2, wanted_bytes);
+    if (half_bytes > RESERVATION_SMALL_BYTES_MAX && budget_try(r->part, half_bytes)) {
+        r->bytes = half_bytes;
         return r->bytes;
     }
 

@@ -45,6 +45,9 @@ struct reservation {
 /* Reserves at most wanted_bytes at once, and returns how many. The reservation must have no bytes. */
 int64_t reservation_begin(struct reservation *r, int64_t wanted_bytes);
 
+/* How often reservation_begin has not found the wanted bytes in a large part, since the start. Any thread. */
+int64_t reservation_short_reads_count(void);
+
 /* Has at least so many bytes afterwards, if they are free now. False: nothing has changed. */
 bool reservation_grow(struct reservation *r, int64_t bytes) MUST_USE;
 

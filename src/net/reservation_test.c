@@ -48,8 +48,12 @@ TEST(responses_of_any_size_that_nobody_reads_leave_room_for_smaller_ones) {
 
 TEST(a_read_gets_less_instead_of_waiting_and_never_less_than_the_minimum) {
     memory_open();
-    CHECK_EQ(reservation_begin(&crowd[0], 96 * MIB), 96 * MIB);
+    const int64_t before = reservation_short_reads_count();
+    CHECK_EQ(reservation_begin(&crowd[0], 90 * MIB), 90 * MIB);
+    CHECK_EQ(reservation_begin(&crowd[4], 8 * MIB), 3 * MIB);
+    CHECK_EQ(reservation_begin(&crowd[5], 3 * MIB), 3 * MIB);
     CHECK_EQ(reservation_begin(&crowd[1], MIB), RESERVATION_SMALL_BYTES_MAX);
+    CHECK_EQ(reservation_short_reads_count(), before + 2);
     CHECK_EQ(reservation_begin(&crowd[2], 100), 100);
 
     reservation_set(&crowd[1], ALL_BYTES);

@@ -432,7 +432,8 @@ int64_t partition_stored_start(struct partition *p); /* 0 until it is open */
 int64_t partition_bytes_after(struct partition *p, int64_t offset);
 
 /*
- * At least the size of the batch that contains offset, and at most 64 KiB more, from the index alone.
+ * At least the size of the batch that contains offset, from the index alone: with the other batches that begin
+ * within the same 32 KiB.
  * 0: unknown. Blocks, because it may open the segment.
  */
 int64_t partition_batch_bytes(struct partition *p, int64_t offset);

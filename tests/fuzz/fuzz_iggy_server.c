@@ -547,7 +547,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         continue;
     sem_destroy(&run.over);
     require(budget_free_bytes(world.budget) == 256 << 20);
-    require(budget_free_bytes(world.server->polls) == 128 << 20);
+    require(records_memory_used_bytes(&world.server->polls) == 0);
     world_renew();
     return 0;
 }

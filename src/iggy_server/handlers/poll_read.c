@@ -176,6 +176,8 @@ static void poll_on_memory(struct op *op) {
         command_refuse(p->cmd, IGGY_ERR_TRANSIENT_NOT_ACCEPTED);
         return;
     }
+
+    p->is_short = false;
     poll_read(p);
 }
 
@@ -302,7 +304,7 @@ static void poll_end_reads(struct poll *p, bool found) {
 /* After the last read: retries with more memory, responds, or waits. found and failed are as in poll_cut. */
 static void poll_decide(struct poll *p, uint64_t found, bool failed) {
     struct command *cmd = p->cmd;
-    const bool may_grow = found == 0 || !p->is_short;
+    const bool may_grow = found == 0 || (!p->is_short && !poll_continues(p));
     if ((found < p->count && may_grow && poll_wants_more(p)) || (found == 0 && poll_is_overtaken(p))) {
         p->read_bytes = MIN(p->read_bytes * READ_GROWTH, p->bytes_max);
         poll_drop_read(p);
@@ -319,10 +321,10 @@ static void poll_decide(struct poll *p, uint64_t found, bool failed) {
 static void poll_grow(struct poll *p) {
     const struct iggy_cut *cut = &p->parts[0].cut;
     const int64_t rest_bytes = (cut->bytes / cut->count + 1) * cut->count_max;
-    const int64_t bytes = MIN(cut->bytes + MIN(rest_bytes, cut->bytes * READ_GROWTH), p->bytes_max);
     const int64_t others_bytes = p->cmd->client->polls_bytes - p->counted_bytes;
-    if (bytes <= p->read_bytes || others_bytes + bytes > client_share_bytes(p->cmd) ||
-        !reservation_grow(&p->memory, bytes))
+    const int64_t bytes_max = MIN(p->bytes_max, client_share_bytes(p->cmd) - others_bytes);
+    const int64_t bytes = MIN(cut->bytes + MIN(rest_bytes, cut->bytes * READ_GROWTH), bytes_max);
+    if (bytes <= p->read_bytes || !reservation_grow(&p->memory, bytes))
         return;
 
     p->read_bytes = bytes;

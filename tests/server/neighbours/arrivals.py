@@ -3,13 +3,19 @@
 import socket
 import struct
 
+from tests.support.wait import wait_until
+
 SO_TIMESTAMPNS = 35
 
 
 def note_arrivals(*sockets):
-    """Before the requests."""
-    for one in sockets:
-        one.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
+    """Before the requests. Linux begins with the stamps a moment after the first socket has asked for them."""
+    with socket.socket(type=socket.SOCK_STREAM) as sender, socket.create_server(("127.0.0.1", 0)) as listener:
+        sender.connect(listener.getsockname())
+        with listener.accept()[0] as receiver:
+            for one in (*sockets, receiver):
+                one.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
+            wait_until(lambda: sender.send(b"x") and receiver.recvmsg(1, 64)[1], "a stamp")
 
 
 def arrival(one):

@@ -101,6 +101,7 @@ def test_small_records_overtake_the_fetches_that_wait_for_memory(kind, deploy, s
     waiting = unanswered(slow)
     assert len(waiting) > 100, "the small records came only after the large ones"
 
+    assert metrics(server.brokers[0])["memory_short_reads_total"][()] > 0
     lines = server.brokers[0].lines("a request has waited over a second for memory")
     assert 0 < len(lines) < len(waiting)
     assert 'for="records for Kafka consumers"' in lines[0] and "setting=IGGY_KAFKA_MEMORY_BUDGET" in lines[0]

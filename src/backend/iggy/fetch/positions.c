@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"
+#include "net/reservation.h"
 
 #define POSITIONS_MAX 20000 /* of a loop; at the limit, the oldest one is removed */
 
@@ -84,7 +85,11 @@ void read_part_find_position(struct read_part *p) {
 
 void read_part_keep_position(struct read_part *p, const struct chunk *last) {
     assert(p->has_position);
-    const bool is_late = p->state == PART_LATE && !p->is_overdue, was_late = p->was_late;
+
+    /* A late answer that finds no memory is kept for the next round. */
+    const bool was_late = p->was_late;
+    const bool is_late = (p->state == PART_LATE && !p->is_overdue) ||
+                         (was_late && reservation_lacks(p->topic->reading->call->memory));
     if (!is_late) {
         p->was_late = false;
         p->needs.asked_after_us = p->topic->reading->arrived_us;
