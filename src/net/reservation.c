@@ -57,15 +57,15 @@ int64_t reservation_begin(struct reservation *r, int64_t wanted_bytes) {
     }
 
     counter_add_shared(&short_reads, 1);
+    const int64_t share_bytes = MAX(budget_free_bytes(r->memory->small) / READ_SHARE, RESERVATION_BYTES_MIN);
     const int64_t half_bytes = MIN(budget_free_bytes(r->part) / 2, wanted_bytes);
-    if (half_bytes > RESERVATION_SMALL_BYTES_MAX && budget_try(r->part, half_bytes)) {
+    if (half_bytes > share_bytes && budget_try(r->part, half_bytes)) {
         r->bytes = half_bytes;
         return r->bytes;
     }
 
     r->part = r->memory->small;
-    const int64_t share_bytes = MAX(budget_free_bytes(r->part) / READ_SHARE, RESERVATION_BYTES_MIN);
-    reservation_set(r, MIN(MIN(share_bytes, RESERVATION_SMALL_BYTES_MAX), wanted_bytes));
+    reservation_set(r, MIN(share_bytes, wanted_bytes));
     return r->bytes;
 }
 

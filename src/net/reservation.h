@@ -17,9 +17,7 @@
 
 #include "net/budget.h"
 
-/* What reservation_begin gives from the small part. The least is given even if that part is used up. */
-#define RESERVATION_BYTES_MIN       ((int64_t)4 << 10)
-#define RESERVATION_SMALL_BYTES_MAX ((int64_t)64 << 10)
+#define RESERVATION_BYTES_MIN ((int64_t)4 << 10) /* a read gets these even if both parts are used up */
 
 /* Shared by all threads. */
 struct records_memory {

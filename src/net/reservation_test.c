@@ -52,7 +52,7 @@ TEST(a_read_gets_less_instead_of_waiting_and_never_less_than_the_minimum) {
     CHECK_EQ(reservation_begin(&crowd[0], 90 * MIB), 90 * MIB);
     CHECK_EQ(reservation_begin(&crowd[4], 8 * MIB), 3 * MIB);
     CHECK_EQ(reservation_begin(&crowd[5], 3 * MIB), 3 * MIB);
-    CHECK_EQ(reservation_begin(&crowd[1], MIB), RESERVATION_SMALL_BYTES_MAX);
+    CHECK_EQ(reservation_begin(&crowd[1], MIB), 128 * KIB);
     CHECK_EQ(reservation_short_reads_count(), before + 2);
     CHECK_EQ(reservation_begin(&crowd[2], 100), 100);
 
@@ -104,7 +104,7 @@ TEST(a_waiting_batch_comes_first_and_holds_up_no_small_read) {
     loop_call(loop, start_wait, &crowd[1]);
 
     CHECK(read_backlog(&crowd[2], KIB));
-    CHECK_EQ(crowd[2].bytes, RESERVATION_SMALL_BYTES_MAX);
+    CHECK_EQ(crowd[2].bytes, 128 * KIB);
 
     reservation_set(&crowd[0], 0);
     CHECK(gate_wait(&ended, 1));
