@@ -216,12 +216,24 @@ static struct iggy_call *cancel_send(struct iggy_session *s, int64_t now_ms) {
     return call_send(s, &s->cancel, now_ms);
 }
 
+static bool bulk_may_leave(const struct iggy_session *s) {
+    if (list_empty(&s->queued_bulk))
+        return false;
+    if (s->bulk_flight_max == 0 || s->in_flight < s->bulk_flight_max)
+        return true;
+
+    int32_t count = 0;
+    for (struct link *l = s->sent.next; l != &s->sent; l = l->next)
+        count += call_of(l)->is_bulk;
+    return count < s->bulk_flight_max;
+}
+
 struct iggy_call *iggy_session_upcoming(const struct iggy_session *s) {
-    const bool takes_bulk = list_empty(&s->queued) || (!s->was_bulk && !list_empty(&s->queued_bulk));
-    const struct link *queue = takes_bulk ? &s->queued_bulk : &s->queued;
-    if (s->phase != IGGY_READY || s->in_flight >= s->config->in_flight_max || list_empty(queue))
+    if (s->phase != IGGY_READY || s->in_flight >= s->config->in_flight_max)
         return NULL;
-    return call_of(queue->next);
+    if ((list_empty(&s->queued) || !s->was_bulk) && bulk_may_leave(s))
+        return call_of(s->queued_bulk.next);
+    return list_empty(&s->queued) ? NULL : call_of(s->queued.next);
 }
 
 struct iggy_call *iggy_session_output(struct iggy_session *s, int64_t now_ms) {

@@ -116,6 +116,8 @@ struct iggy_session {
     struct link queued, queued_bulk, sent, failed;
     bool was_bulk; /* the call that was sent last */
     int32_t in_flight;
+    int32_t
+        bulk_flight_max;  /* sent bulk calls without a response; the caller may change it. 0: no own limit */
     struct iggy_call own; /* login, bind, cluster metadata, ping or logout: one at a time */
     struct iggy_call cancel;
     uint64_t cancels[IGGY_SESSION_CANCELS_MAX]; /* numbers of calls to cancel at the server */

@@ -147,6 +147,38 @@ TEST(no_more_calls_are_out_than_the_limit) {
     bench_release(&b);
 }
 
+static void call_as_bulk(struct bench *b, struct iggy_call *c) {
+    call(b, c, IGGY_CMD_send_messages);
+    iggy_session_cancel(&b->s, c);
+    c->is_bulk = true;
+    iggy_session_call(&b->s, c);
+}
+
+TEST(bulk_calls_take_turns_and_leave_room_in_flight) {
+    struct bench b;
+    struct iggy_call bulk[4], others[2];
+    ready(&b, IGGY_0_11);
+    b.s.bulk_flight_max = 2;
+    for (size_t i = 0; i < COUNT_OF(bulk); i++)
+        call_as_bulk(&b, &bulk[i]);
+    call(&b, &others[0], IGGY_CMD_send_messages);
+
+    CHECK(sends(&b) && bulk[0].was_sent);
+    const struct iggy_header first = b.out;
+    CHECK(sends(&b) && others[0].was_sent);
+    CHECK(sends(&b) && bulk[1].was_sent);
+    CHECK(!sends(&b));
+
+    call(&b, &others[1], IGGY_CMD_send_messages);
+    CHECK(sends(&b) && others[1].was_sent);
+    CHECK(answer_to(&b, &first, IGGY_ERR_UNAUTHORIZED, NULL));
+    CHECK(sends(&b) && bulk[2].was_sent);
+
+    iggy_session_disconnected(&b.s);
+    CHECK_EQ(bulk[3].state, IGGY_CALL_FAILED);
+    bench_release(&b);
+}
+
 TEST(partition_calls_of_0_12_carry_the_context_of_their_route) {
     struct bench b;
     struct iggy_call c, read;

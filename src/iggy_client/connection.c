@@ -15,6 +15,9 @@
 #include "iggy_client/client_impl.h"
 #include "net/loop.h"
 
+#define BULK_FLIGHT_MIN 16 /* on a connection with protocol 0.11 */
+#define BULK_REQUEST_US 50 /* one more for each of these in the round trip */
+
 #define CONNECT_MS        5000 /* DNS, connect and TLS */
 #define HUNG_CONNECT_MS   2000 /* a host that refuses a connection does so sooner */
 #define CHECK_PAUSE_MS    1000
@@ -292,8 +295,19 @@ static enum status connection_write(struct iggy_connection *k, struct iggy_call 
     return st;
 }
 
+/*
+ * Iggy 0.9 handles the requests of a connection one after the other. So more bulk requests than cover the round
+ * trip only delay the next client's (B-74).
+ */
+static int32_t bulk_flight_max(const struct iggy_connection *k) {
+    const int64_t round_trip_us = iggy_cluster_round_trip_us(k->client->settings.cluster);
+    return k->session.version >= IGGY_0_12_0 ? 0
+                                             : BULK_FLIGHT_MIN + (int32_t)(round_trip_us / BULK_REQUEST_US);
+}
+
 /* As iggy_session_output. */
 static struct iggy_call *connection_output(struct iggy_connection *k, int64_t now_ms) {
+    k->session.bulk_flight_max = bulk_flight_max(k);
     struct iggy_call *call = iggy_session_upcoming(&k->session);
     while (call && !request_on_upcoming(call))
         call = iggy_session_upcoming(&k->session);
