@@ -9,6 +9,7 @@ import threading
 import pytest
 
 from tests.bridge.kinds import APACHE
+from tests.server.hostile.conftest import sockets
 from tests.server.neighbours.arrivals import arrival, note_arrivals
 from tests.support.asks import connect, done, write
 from tests.support.authority import files_of
@@ -38,11 +39,10 @@ def test_a_connected_client_does_not_wait_for_a_crowd_of_tls_handshakes(deploy, 
     host, port = server.listeners()["SSL"].rsplit(":", 1)
 
     with connect(server) as conn, contextlib.ExitStack() as stack:
-        done(conn.rq("ApiVersions", 0, {}))
-        before, hello = server.descriptors(), client_hello()
+        hello = client_hello()
         crowd = [stack.enter_context(socket.create_connection((host, int(port)), 60)) for _ in range(200)]
         note_arrivals(conn.s, *crowd)
-        wait_until(lambda: server.descriptors() >= before + len(crowd))
+        wait_until(lambda: sockets(server) > len(crowd), "the crowd is accepted")
         done(conn.rq("ApiVersions", 0, {}))
 
         server.pause()
