@@ -101,7 +101,7 @@ static void login_refuse(struct access_login *l) {
     struct access *a = l->access;
     pthread_mutex_lock(&a->lock);
     const bool is_spared = peers_spares(block_list_of(l), l->address, login_to_block(l), now_ms(l));
-    const bool has_waited = peers_has_deferred(block_list_of(l), l->address, login_to_block(l), now_ms(l));
+    const bool is_in_crowd = peers_is_in_crowd(block_list_of(l), l->address, login_to_block(l), now_ms(l));
     l->blocked_ms = peers_refuse(block_list_of(l), l->address, login_to_block(l), now_ms(l));
     pthread_mutex_unlock(&a->lock);
 
@@ -111,8 +111,8 @@ static void login_refuse(struct access_login *l) {
         return;
     }
 
-    /* A gateway that checks a crowd of deferred names here holds one of its slots for each delay. */
-    int64_t delay_ms = has_waited ? PEER_BLOCK_MS : l->blocked_ms;
+    /* A gateway that checks the passwords of a crowd here holds one of its slots for each delay. */
+    int64_t delay_ms = is_in_crowd ? PEER_BLOCK_MS : l->blocked_ms;
     if (delay_ms > ACCESS_DELAY_MS_MAX)
         delay_ms = ACCESS_DELAY_MS_MAX;
     l->delayed = !l->canceled;

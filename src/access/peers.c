@@ -139,10 +139,10 @@ static struct peer_block *name_add(const struct peers *p, struct peer *row, stru
     return block;
 }
 
-static int refused_names_count(const struct peer *row, int64_t now_ms) {
+static int refusals_count(const struct peer_block *blocks, int blocks_count, int64_t now_ms) {
     int count = 0;
-    for (int i = 0; i < PEER_NAMES_MAX; i++)
-        count += block_is_refusal(&row->names[i], now_ms);
+    for (int i = 0; i < blocks_count; i++)
+        count += block_is_refusal(&blocks[i], now_ms);
     return count;
 }
 
@@ -211,15 +211,18 @@ void peers_hold(struct peers *p, uint64_t address, struct peer_login login, int6
         block->until_ms = now_ms + PEER_HOLD_MS;
 }
 
-bool peers_has_deferred(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
-    const struct peer_block *name = name_find(p, peer_find(p, address), login);
+bool peers_is_in_crowd(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
+    struct peer *row = peer_find(p, address);
+    const struct peer_block *name = name_find(p, row, login);
+    if (block_is_refusal(password_find(p, row, login), now_ms))
+        return refusals_count(row->passwords, PEER_PASSWORDS_MAX, now_ms) > PEER_NAMES_FREE;
     return !block_is_free(name, now_ms) && name->is_deferred;
 }
 
 /* Returns the length of the name's block. */
 static int64_t refuse_new_name(struct peers *p, struct peer *row, struct peer_login login, int64_t now_ms) {
-    const bool is_free =
-        refused_names_count(row, now_ms) < PEER_NAMES_FREE || has_logged_in(p, row->address, login);
+    const bool is_free = refusals_count(row->names, PEER_NAMES_MAX, now_ms) < PEER_NAMES_FREE ||
+                         has_logged_in(p, row->address, login);
     struct peer_block *name = name_add(p, row, login, now_ms);
     if (name && is_free) {
         block_lengthen(row, name, now_ms);

@@ -76,8 +76,8 @@ bool peers_blocks(struct peers *p, uint64_t address, struct peer_login login, in
 /* Whether the name can be checked now only because it is spared. */
 bool peers_spares(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms);
 
-/* Whether the name was deferred, and has had no check since then. */
-bool peers_has_deferred(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms);
+/* Whether the name is deferred, or its password is one of more than PEER_NAMES_FREE that were refused. */
+bool peers_is_in_crowd(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms);
 
 /* What earlier logins from the address say about this one. */
 enum peer_history {

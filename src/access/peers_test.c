@@ -250,7 +250,7 @@ TEST(a_deferred_name_does_not_wait_for_renewals_of_the_block) {
     reset();
     CHECK_EQ(refuse_names(0, 20, 0), PEER_BLOCK_MS_MAX);
     CHECK(peers_blocks(&peers, 7, BOB, 1000));
-    CHECK(peers_has_deferred(&peers, 7, BOB, 1000));
+    CHECK(peers_is_in_crowd(&peers, 7, BOB, 1000));
 
     CHECK(try_name(100, "", PEER_BLOCK_MS_MAX));
     CHECK(peers_blocks(&peers, 7, ALICE, PEER_BLOCK_MS_MAX));
@@ -328,6 +328,16 @@ TEST(crowds_of_new_names_get_more_checks_only_once) {
     const int free_count = HOURS * HOUR_MS / PEER_EXPIRY_MS * PEER_NAMES_FREE;
     CHECK(guesses > PEER_NAMES_MAX);
     CHECK(guesses <= PEER_NAMES_MAX + HOURS * 125 + free_count);
+}
+
+TEST(a_repeated_password_is_in_a_crowd_only_beside_many_others) {
+    reset();
+    peers_refuse(&peers, 7, ALICE_WITH("old"), 0);
+    CHECK(!peers_is_in_crowd(&peers, 7, ALICE_WITH("old"), 0));
+
+    retired_clients_try("old", 0);
+    CHECK(peers_is_in_crowd(&peers, 7, ALICE_WITH("old"), 0));
+    CHECK(!peers_is_in_crowd(&peers, 7, ALICE_WITH("guess"), 0));
 }
 
 TEST(only_a_password_that_was_refused_waits_with_the_refused_ones) {

@@ -75,7 +75,7 @@ def is_admitted(client):
 
 @pytest.mark.parametrize("kind", [*(pytest.param(one, marks=pytest.mark.release) for one in ("embedded", "0.11")), APACHE[0]])
 def test_stock_clients_with_old_passwords_lock_nobody_out_also_after_a_restart(kind, deploy):
-    server = deploy(kind, **LOGINS)
+    server = deploy(kind, iggy=True, **LOGINS)
     (broker,) = server.brokers
 
     with contextlib.ExitStack() as retired:
