@@ -503,10 +503,11 @@ void access_write_metrics(const struct access *a, FILE *to) {
                 {STR("refused"), &a->refused},
                 {STR("blocked"), &a->blocked},
                 {STR("failed"), &a->failed}};
-    metric_begin(to, GATEWAY "logins_total", METRIC_COUNTER,
-                 "Logins. refused: the password or token was wrong. blocked: not checked, because the "
-                 "address had refused "
-                 "logins. failed: not checked for another reason.");
+    metric_begin(
+        to, GATEWAY "logins_total", METRIC_COUNTER,
+        "Logins. refused: the password or token was wrong. blocked: closed without a response, because the "
+        "address had refused "
+        "logins. failed: not checked.");
     for (size_t i = 0; i < COUNT_OF(rows); i++)
         metric_write(to, GATEWAY "logins_total", counter_get(rows[i].count), {"outcome", rows[i].outcome});
 }

@@ -195,10 +195,11 @@ bool peers_spares(struct peers *p, uint64_t address, struct peer_login login, in
 
 enum peer_history peers_history(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
     struct peer *row = peer_find(p, address);
-    if (block_is_refusal(login.password.len > 0 ? password_find(p, row, login) : name_find(p, row, login),
-                         now_ms))
+    const bool is_accepted = has_logged_in(p, address, login);
+    if (block_is_refusal(password_find(p, row, login), now_ms) ||
+        (!is_accepted && block_is_refusal(name_find(p, row, login), now_ms)))
         return PEER_REFUSED;
-    return has_logged_in(p, address, login) ? PEER_ACCEPTED : PEER_NEW;
+    return is_accepted ? PEER_ACCEPTED : PEER_NEW;
 }
 
 void peers_hold(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {

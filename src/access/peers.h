@@ -83,7 +83,7 @@ bool peers_is_in_crowd(struct peers *p, uint64_t address, struct peer_login logi
 enum peer_history {
     PEER_ACCEPTED, /* the name has logged in */
     PEER_NEW,
-    PEER_REFUSED, /* this password, or token, has a block that has not expired */
+    PEER_REFUSED, /* this password has an unexpired block, or a name that has not logged in */
     PEER_HISTORIES
 };
 enum peer_history peers_history(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms);

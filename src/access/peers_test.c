@@ -340,13 +340,16 @@ TEST(a_repeated_password_is_in_a_crowd_only_beside_many_others) {
     CHECK(!peers_is_in_crowd(&peers, 7, ALICE_WITH("guess"), 0));
 }
 
-TEST(only_a_password_that_was_refused_waits_with_the_refused_ones) {
+TEST(a_known_users_new_password_does_not_wait_with_the_refused_ones) {
     reset();
     CHECK_EQ(peers_history(&peers, 7, ALICE_WITH("new"), 0), PEER_NEW);
     peers_clear(&peers, 7, ALICE_WITH("new"));
     peers_refuse(&peers, 7, ALICE_WITH("old"), 0);
     CHECK_EQ(peers_history(&peers, 7, ALICE_WITH("old"), 1000), PEER_REFUSED);
     CHECK_EQ(peers_history(&peers, 7, ALICE_WITH("new"), 1000), PEER_ACCEPTED);
+
+    peers_refuse(&peers, 8, ALICE_WITH("guess"), 0);
+    CHECK_EQ(peers_history(&peers, 8, ALICE_WITH("another guess"), 1000), PEER_REFUSED);
 }
 
 TEST(retired_clients_do_not_displace_the_old_password_of_a_user) {
