@@ -146,10 +146,9 @@ void metrics_write(const struct parts *p, const struct access_user *user, FILE *
     metric_single(to, GATEWAY "memory_long_waits_total", METRIC_COUNTER,
                   "Times that a request waited over a second for memory that all clients share.",
                   budget_long_waits_count());
-    metric_single(
-        to, GATEWAY "memory_short_reads_total", METRIC_COUNTER,
-        "Reads for consumers that got a smaller response, because others held the memory for records.",
-        reservation_short_reads_count());
+    metric_single(to, GATEWAY "memory_short_reads_total", METRIC_COUNTER,
+                  "Reads for consumers that found the memory for large responses used up.",
+                  reservation_short_reads_count());
     write_limits(p, to);
     access_write_metrics(p->access, to);
     if (p->oauth)

@@ -177,7 +177,7 @@ static void poll_on_memory(struct op *op) {
         return;
     }
 
-    p->is_short = false;
+    p->is_short = !poll_continues(p); /* another poll would have to give up this memory to get more */
     poll_read(p);
 }
 
