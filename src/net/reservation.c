@@ -57,8 +57,12 @@ int64_t reservation_begin(struct reservation *r, int64_t wanted_bytes) {
     }
 
     counter_add_shared(&short_reads, 1);
-    const int64_t share_bytes = MAX(budget_free_bytes(r->memory->small) / READ_SHARE, RESERVATION_BYTES_MIN);
-    const int64_t half_bytes = MIN(budget_free_bytes(r->part) / 2, wanted_bytes);
+
+    /* MIN and MAX evaluate an argument twice, and other threads change the free bytes. */
+    const int64_t small_free_bytes = budget_free_bytes(r->memory->small);
+    const int64_t large_free_bytes = budget_free_bytes(r->memory->large);
+    const int64_t share_bytes = MAX(small_free_bytes / READ_SHARE, RESERVATION_BYTES_MIN);
+    const int64_t half_bytes = MIN(large_free_bytes / 2, wanted_bytes);
     if (half_bytes > share_bytes && budget_try(r->part, half_bytes)) {
         r->bytes = half_bytes;
         return r->bytes;

@@ -322,7 +322,8 @@ static void poll_grow(struct poll *p) {
     const struct iggy_cut *cut = &p->parts[0].cut;
     const int64_t rest_bytes = (cut->bytes / cut->count + 1) * cut->count_max;
     const int64_t others_bytes = p->cmd->client->polls_bytes - p->counted_bytes;
-    const int64_t bytes_max = MIN(p->bytes_max, client_share_bytes(p->cmd) - others_bytes);
+    const int64_t share_bytes = client_share_bytes(p->cmd);
+    const int64_t bytes_max = MIN(p->bytes_max, share_bytes - others_bytes);
     const int64_t bytes = MIN(cut->bytes + MIN(rest_bytes, cut->bytes * READ_GROWTH), bytes_max);
     if (bytes <= p->read_bytes || !reservation_grow(&p->memory, bytes))
         return;
