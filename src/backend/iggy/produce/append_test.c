@@ -720,6 +720,39 @@ TEST(a_repeated_send_keeps_its_order) {
     rig_close(&rig);
 }
 
+TEST(a_send_is_not_repeated_if_its_topic_is_gone_and_its_lane_goes_on) {
+    struct turn turns[2];
+    queue_up((struct rig_options){.version = IGGY_0_12_2}, turns, plain, 2);
+    fake_remove_topic(&rig.server, "t");
+    answer_send(1, IGGY_ERR_HISTORY_UNAVAILABLE);
+    fake_let_go(&rig.server);
+
+    check_end(&turns[0], ST_NOT_FOUND, -1);
+    check_end(&turns[1], ST_NOT_FOUND, -1);
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_send_messages), 2); /* one for each batch */
+    rig_close(&rig);
+}
+
+/* Only protocol 0.11 has this search, and only 0.12 the first error. The gateway does not rely on that. */
+TEST(a_repeated_send_without_a_result_is_acknowledged_only_if_iggy_has_it) { /* G-28 */
+    for (int is_stored = 0; is_stored < 2; is_stored++) {
+        struct turn turn;
+        queue_up((struct rig_options){.version = IGGY_0_11}, &turn, plain, 1);
+        fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 10});
+        answer_send(1, IGGY_ERR_HISTORY_UNAVAILABLE);
+
+        fake_expect(&rig.server, IGGY_CMD_send_messages, 2);
+        fake_lock(&rig.server);
+        fake_decide(&rig.server, 0, is_stored ? FAKE_UNCERTAIN : FAKE_REFUSED,
+                    IGGY_ERR_TRANSIENT_NOT_COMMITTED);
+        fake_unlock(&rig.server);
+
+        check_end(&turn, is_stored ? ST_OK : ST_TIMED_OUT, is_stored ? 10 : -1);
+        CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_send_messages), 2);
+        rig_close(&rig);
+    }
+}
+
 TEST(a_topic_deleted_under_a_producer_is_not_found_and_may_come_back) {
     rig_open(&rig, (struct rig_options){0});
     fake_add_topic(&rig.server, "kafka", "t", 1);

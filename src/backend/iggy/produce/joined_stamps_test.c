@@ -176,6 +176,23 @@ TEST(the_retry_of_a_joined_write_that_has_not_committed_is_repeated) {
     rig_close(&rig);
 }
 
+TEST(a_search_after_a_refusal_reads_again_what_an_earlier_one_has_read) {
+    struct turn turn;
+    leave_join_in_doubt(FAKE_REFUSED);
+    write_later(0, 10);
+    metadata_invalidate(rig.bridge, STR("t"));
+
+    /* Each search must reach batch 0 behind those pages, or batch 1 would look like a gap. */
+    fake_refuse(&rig.server, IGGY_CMD_send_messages, IGGY_ERR_PRODUCER_SEQUENCE_OUT_OF_ORDER, 2);
+    retry(1, ST_TIMED_OUT);
+    retry(1, ST_TIMED_OUT);
+
+    connection++;
+    begin(&turn, 1, (struct batch_want){0});
+    end(&turn, ST_OK, RECORDS + 10);
+    rig_close(&rig);
+}
+
 TEST(a_joined_batch_is_found_for_five_minutes_behind_any_number_of_pages) {
     for (int is_late = 0; is_late < 2; is_late++) {
         leave_join_in_doubt(FAKE_UNCERTAIN);

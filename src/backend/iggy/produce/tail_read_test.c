@@ -291,6 +291,31 @@ TEST(a_first_batch_is_found_in_the_last_page) { /* G-41 */
     rig_close(&rig);
 }
 
+TEST(a_first_batch_reads_only_the_end_and_the_newest_page) { /* G-41 */
+    enum { MESSAGE_BYTES = 16 << 10, OTHERS = 200 };
+    const uint64_t page = (uint64_t)tail_page_count(0, MESSAGE_BYTES);
+    open_with_topic();
+    fake_lock(&rig.server);
+    rig.server.message_bytes = MESSAGE_BYTES;
+    fake_unlock(&rig.server);
+
+    /* The end that the gateway knows is many pages behind the true one. */
+    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = OTHERS});
+    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){0})), ST_OK);
+    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = OTHERS});
+
+    /* The end costs one message, and another one if a slow poll is repeated. */
+    attempt(0, 2 * OTHERS + 1);
+    const uint64_t polled = fake_take_polled(&rig.server, "t");
+    CHECK(polled >= page && polled <= page + 2);
+
+    struct turn turn;
+    attempt_begin(&turn, 8, 0);
+    attempt_end(&turn, 2 * OTHERS + 1 + RECORDS);
+    CHECK_EQ(fake_take_polled(&rig.server, "t"), 0);
+    rig_close(&rig);
+}
+
 TEST(a_first_batch_is_found_in_the_rest_of_a_short_page) {
     open_with_topic();
     fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 10});
@@ -376,21 +401,42 @@ static void open_cluster(void) {
     CHECK_EQ(iggy_cluster_nodes_count(rig.settings.cluster), FAKE_NODES_MAX);
 }
 
-/* The first follower stores the leader's write after `others` messages, once the search has asked it in vain. */
-static void replicate_late(int polls_before, uint32_t others) {
-    fake_expect(&followers[0], IGGY_CMD_poll_messages, polls_before + 2);
-    if (others > 0)
-        fake_write(&followers[0], "t", 0, (struct fake_messages){.count = others});
-
+/* The follower stores the leader's last write. */
+static void replicate(struct fake_server *follower) {
     struct iggy_batch batch;
     fake_lock(&rig.server);
     const struct fake_stored *stored = &rig.server.stored[rig.server.stored_count - 1];
     CHECK_EQ(iggy_batch_read((struct bytes){stored->bytes, stored->len}, true, &batch), ST_OK);
     fake_unlock(&rig.server);
 
-    fake_lock(&followers[0]);
-    fake_store(&followers[0], fake_topic_named(&followers[0], "t"), 0, &batch);
-    fake_unlock(&followers[0]);
+    fake_lock(follower);
+    fake_store(follower, fake_topic_named(follower, "t"), 0, &batch);
+    fake_unlock(follower);
+}
+
+/* The first follower stores the leader's write after `others` messages, once the search has asked it in vain. */
+static void replicate_late(int polls_before, uint32_t others) {
+    fake_expect(&followers[0], IGGY_CMD_poll_messages, polls_before + 2);
+    if (others > 0)
+        fake_write(&followers[0], "t", 0, (struct fake_messages){.count = others});
+    replicate(&followers[0]);
+}
+
+TEST(the_read_for_a_retry_ends_when_a_majority_has_shown_the_batch) {
+    open_cluster();
+    attempt(0, 0);
+    replicate(&followers[0]);
+    replicate(&followers[1]);
+
+    attempt(0, 0);
+    const uint64_t polled = fake_take_polled(&rig.server, "t") + fake_take_polled(&followers[0], "t") +
+                            fake_take_polled(&followers[1], "t");
+    CHECK_EQ(polled, 2 * RECORDS);
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_send_messages), 1);
+
+    rig_close(&rig);
+    fake_stop(&followers[0]);
+    fake_stop(&followers[1]);
 }
 
 TEST(in_a_cluster_a_majority_must_have_the_write_at_one_offset) {

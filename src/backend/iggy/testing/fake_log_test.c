@@ -121,6 +121,7 @@ void fake_on_poll(struct fake_call *c) {
                                          .messages_count = cut.count,
                                          .context = {.incarnation = t->incarnation},
                                          .batches = {flat, (int32_t)out.bytes}};
+    t->polled_count += cut.count;
     fake_answer(c, 0, &res);
     wbuf_release(&out);
     mem_free(flat);
@@ -325,6 +326,15 @@ void fake_set_end(struct fake_server *f, const char *topic, uint32_t partition, 
         if (f->stored[i].topic == t->id && f->stored[i].partition == partition && f->stored[i].end > end)
             f->stored[i].end = 0;
     fake_unlock(f);
+}
+
+uint64_t fake_take_polled(struct fake_server *f, const char *topic) {
+    fake_lock(f);
+    struct fake_topic *t = fake_topic_named(f, topic);
+    const uint64_t count = t->polled_count;
+    t->polled_count = 0;
+    fake_unlock(f);
+    return count;
 }
 
 void fake_shorten_pages(struct fake_server *f, uint32_t count_max) {

@@ -26,6 +26,9 @@ void fake_expect_waiting(struct fake_server *f, int count); /* until so many fet
 void fake_expect_cancels(struct fake_server *f, int count);
 void fake_hang_up_all(struct fake_server *f);
 
+/* The number of messages that polls of the topic have returned since the last call. */
+uint64_t fake_take_polled(struct fake_server *f, const char *topic);
+
 /* Each page of a partition has at most this many messages, whatever was requested. 0: no limit. */
 void fake_shorten_pages(struct fake_server *f, uint32_t count_max);
 

@@ -50,6 +50,7 @@ struct fake_topic {
     uint64_t lost[FAKE_PARTITIONS_MAX];  /* offsets without a message, by fake_raise_end */
     uint32_t code[FAKE_PARTITIONS_MAX];  /* polls of it are refused with this; 0: they aren't */
     bool mute[FAKE_PARTITIONS_MAX];      /* polls of it bring nothing */
+    uint64_t polled_count;               /* messages that polls of all partitions have returned */
 };
 
 /* A batch that is kept. */
