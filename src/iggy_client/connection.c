@@ -300,6 +300,9 @@ static enum status connection_write(struct iggy_connection *k, struct iggy_call 
  * trip only delay the next client's (B-74).
  */
 static int32_t bulk_flight_max(const struct iggy_connection *k) {
+    if (k->client->settings.bulk_flight_max > 0)
+        return k->client->settings.bulk_flight_max;
+
     const int64_t round_trip_us = iggy_cluster_round_trip_us(k->client->settings.cluster);
     return k->session.version >= IGGY_0_12_0 ? 0
                                              : BULK_FLIGHT_MIN + (int32_t)(round_trip_us / BULK_REQUEST_US);

@@ -14,6 +14,7 @@ struct iggy_client_settings {
     struct iggy_cluster *cluster;
     const char *username, *password;
     int32_t in_flight_max;               /* requests without a response, on each connection */
+    int32_t bulk_flight_max;             /* the same for those with is_bulk; 0: by the round trip (B-74) */
     struct budget *budget;               /* memory for responses */
     struct iggy_client_metrics *metrics; /* may be NULL */
     bool quiet;                          /* do not log failures: the caller does */

@@ -77,6 +77,16 @@ struct iggy_writer *iggy_writer_new_urgent(struct iggy_router *router) {
     return session_new(router, settings);
 }
 
+struct iggy_writer *iggy_writer_new_limited(struct iggy_router *router, int32_t in_flight_max,
+                                            int32_t bulk_flight_max) {
+    struct iggy_client_settings settings = client_settings(router, false);
+    assert(0 < bulk_flight_max && bulk_flight_max < in_flight_max && in_flight_max <= READS_FLIGHT_MAX);
+
+    settings.in_flight_max = in_flight_max;
+    settings.bulk_flight_max = bulk_flight_max;
+    return session_new(router, settings);
+}
+
 struct iggy_writer *iggy_writer_new_spare(struct iggy_writer *shared) {
     struct iggy_client_settings settings = client_settings(shared->router, false);
     settings.rank = LOGIN_SPARE;

@@ -51,6 +51,13 @@ struct iggy_writer *iggy_writer_new(struct iggy_router *router) MUST_USE;
 struct iggy_writer *iggy_writer_new_urgent(struct iggy_router *router) MUST_USE;
 
 /*
+ * The same for polls. Each connection has at most in_flight_max requests without a response, and of these at
+ * most bulk_flight_max with is_bulk. The others wait in the session.
+ */
+struct iggy_writer *iggy_writer_new_limited(struct iggy_router *router, int32_t in_flight_max,
+                                            int32_t bulk_flight_max) MUST_USE;
+
+/*
  * The same, but no request waits for its login: without a connection, the request goes through `shared`. So
  * start a write only after the last one to that partition has ended. A request that went through
  * `shared` ends only with that session, which must be closed after this one.

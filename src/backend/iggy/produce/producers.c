@@ -15,6 +15,10 @@
  */
 #define JOINING_SESSIONS_MAX 8
 
+/* Pages in flight on one connection of the searcher, and the large ones among them. Each makes about 8 MiB. */
+#define SEARCH_PAGES_MAX       32
+#define SEARCH_LARGE_PAGES_MAX 2
+
 static struct link *bucket_of(struct producers *ps, int64_t id) {
     return &ps->ids[(uint64_t)id % PRODUCER_BUCKETS];
 }
@@ -34,6 +38,11 @@ static void count_add(struct producers *ps, int change) {
 /* ---- closing ---- */
 
 static void writer_close(struct producer *p) {
+    if (p->id == PRODUCER_NONE) {
+        iggy_writer_close(p->loop->producers->searcher);
+        p->loop->producers->searcher = NULL;
+    }
+
     iggy_writer_close(p->writer);
     p->writer = NULL;
     /* The shared producer stays, and connects again when it is used. If a conversion still runs, producers_free frees the producer. */
@@ -139,6 +148,12 @@ struct producer *producer_take(struct bridge_loop *l, int64_t id) {
     if (ps->sweep.place == 0)
         sweep_start(ps, now);
     return p;
+}
+
+struct iggy_writer *producers_searcher(struct producers *ps) {
+    if (!ps->searcher && ps->shared.writer)
+        ps->searcher = iggy_writer_new_limited(ps->loop->router, SEARCH_PAGES_MAX, SEARCH_LARGE_PAGES_MAX);
+    return ps->searcher;
 }
 
 /* ---- the producers of a loop ---- */

@@ -36,6 +36,8 @@ struct producers {
     struct link closing;               /* producer.use_link */
     int32_t count, count_max;
     struct producer shared;
+    struct iggy_writer *searcher; /* producers_searcher; closed with shared. NULL: none yet */
+    int64_t searched_ms;          /* when it last got a page */
     struct link lanes[LANE_BUCKETS]; /* lane.link */
 
     /* producer_call.lookup_link, by the connection's number, and in the order of the calls. */
@@ -49,6 +51,12 @@ struct producers {
 
 /* The session for a producer id. It stays open while it has calls. NULL: no memory, or the loop is stopping. */
 struct producer *producer_take(struct bridge_loop *l, int64_t id);
+
+/*
+ * The session for the polls of tail_read.c, which carries no write (G-65). Borrowed until the loop's next event.
+ * NULL: no memory, or the loop has no session for writes.
+ */
+struct iggy_writer *producers_searcher(struct producers *ps);
 
 enum status producers_new(struct bridge_loop *l, struct producers **out) MUST_USE;
 void producers_stop(struct producers *ps); /* closes all sessions, which ends all sends */
