@@ -25,8 +25,7 @@ static struct {
 } before;
 
 static int reads_count(void) {
-    return fake_seen(&rig.server, IGGY_CMD_poll_messages) + fake_seen(&rig.server, IGGY_CMD_fetch_messages) -
-           before.reads;
+    return fake_polls_count(&rig.server) + fake_seen(&rig.server, IGGY_CMD_fetch_messages) - before.reads;
 }
 
 static int64_t lines_count(void) {

@@ -14,6 +14,11 @@ static inline bool protocol_has_producers(uint32_t version) {
     return version >= IGGY_0_12_0;
 }
 
+/* PollMessagesDeferred exists. Unlike PollMessages, it limits bytes, and reports a fault of the disk. */
+static inline bool protocol_has_deferred_poll(uint32_t version) {
+    return version >= IGGY_0_12_0;
+}
+
 /* The server stores the offsets of groups that another coordinator manages. */
 static inline bool protocol_has_external_groups(uint32_t version) {
     return version >= IGGY_0_12_0;

@@ -25,7 +25,16 @@ static void poll_send(struct poll_request *p) {
                                        : p->repeats <= p->copies_count ? p->repeats
                                                                        : 0,
                                .accepts_truncated = true};
-    bridge_call(p->loop, r, IGGY_CMD_poll_messages, &p->body, poll_on_answer);
+
+    if (p->reports_faults && protocol_has_deferred_poll(iggy_cluster_version(p->loop->bridge->settings.cluster))) {
+        p->deferred = (struct iggy_poll_messages_deferred_req){.poll = p->body,
+                                                               .min_count = 1,
+                                                               .bytes_max = POLL_BYTES_MAX,
+                                                               .request_timeout_us = RESPONSE_WITHIN_MS * 1000};
+        bridge_call(p->loop, r, IGGY_CMD_poll_messages_deferred, &p->deferred, poll_on_answer);
+    } else {
+        bridge_call(p->loop, r, IGGY_CMD_poll_messages, &p->body, poll_on_answer);
+    }
 }
 
 void poll_report_too_big(const struct iggy_request *r, struct str topic, uint32_t partition, int64_t offset) {

@@ -8,6 +8,11 @@
 
 #define POLL_CONSUMER "iggy-gateway-kafka" /* the consumer that polls name; it stores no offsets */
 
+/* The time limit of a deferred poll or a fetch, after its wait. As in Iggy's SDK, and less than CALL_MS. */
+#define RESPONSE_WITHIN_MS ((int64_t)10000)
+
+#define POLL_BYTES_MAX ((uint32_t)4 << 20)
+
 struct message_page {
     struct bytes messages; /* Iggy batches, in the frame of the response */
     uint32_t count;
@@ -27,7 +32,14 @@ struct message_page {
 struct poll_request {
     struct iggy_request request;
     struct iggy_poll_messages_req body;
+    struct iggy_poll_messages_deferred_req deferred; /* private: the body with reports_faults */
     int32_t copy; /* in: the node to ask first, as request.copy */
+
+    /*
+     * in: from protocol 0.12 on, a fault of Iggy's disk is an error, and not an empty page. The page then ends
+     * early at POLL_BYTES_MAX.
+     */
+    bool reports_faults;
 
     /* in: where any copy may answer, ask each node that is up, and return the answer with the highest end. */
     bool wants_end;

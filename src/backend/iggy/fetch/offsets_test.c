@@ -134,13 +134,13 @@ TEST_COSTLY(a_search_by_time_reads_little_of_a_large_partition_whose_producer_is
         }
 
         for (int64_t i = 0; i <= COUNT; i += 50) {
-            int polls = fake_seen(&rig.server, IGGY_CMD_poll_messages);
+            int polls = fake_polls_count(&rig.server);
             struct backend_offset_part found = find(OFFSET_BY_TIME, first_ms + i * 100 - 50);
             if (i == COUNT)
                 check_found(found, -1, -1);
             else
                 check_found(found, i < GAP_AT ? i : i + GAP, first_ms + i * 100);
-            CHECK(fake_seen(&rig.server, IGGY_CMD_poll_messages) - polls <= 30);
+            CHECK(fake_polls_count(&rig.server) - polls <= 30);
         }
         rig_close(&rig);
     }
@@ -187,9 +187,9 @@ TEST(many_messages_are_searched_page_by_page) {
         for (int i = 0; i < 10; i++)
             write_at(T0_MS,
                      (struct fake_messages){.count = 10, .time_us = (uint64_t)(T0_MS + i * 100) * 1000});
-        int polls = fake_seen(&rig.server, IGGY_CMD_poll_messages);
+        int polls = fake_polls_count(&rig.server);
         check_found(find(OFFSET_MAX_TIME, 0), 99, T0_MS + 909);
-        CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_poll_messages) - polls, (100 + 6) / 7);
+        CHECK_EQ(fake_polls_count(&rig.server) - polls, (100 + 6) / 7);
         check_found(find(OFFSET_BY_TIME, T0_MS + 905), 95, T0_MS + 905);
         rig_close(&rig);
     }

@@ -12,7 +12,6 @@
 #include "net/loop.h"
 
 #define DECODED_BYTES_MAX  ((size_t)1 << 20) /* at most 1000 partitions of about 100 bytes */
-#define RESPONSE_WITHIN_MS 10000             /* after the wait, as in Iggy's SDK; less than CALL_MS */
 #define REVIEW_MS          500
 #define UNUSED_US_MAX      ((int64_t)2000000) /* a wait continues this long for a consumer's next Fetch */
 

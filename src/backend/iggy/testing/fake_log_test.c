@@ -75,7 +75,9 @@ static uint64_t last_offset(const struct fake_topic *t, uint32_t partition) {
 /* ---- polls ---- */
 
 void fake_on_poll(struct fake_call *c) {
-    const struct iggy_poll_messages_req *in = fake_decoded(c);
+    const struct iggy_poll_messages_req *in = fake_decoded(c); /* a deferred one begins with it */
+    const struct iggy_poll_messages_deferred_req *deferred =
+        c->command->code == IGGY_CMD_poll_messages_deferred ? (const void *)in : NULL;
     struct fake_server *f = c->f;
     struct fake_topic *t = fake_topic_of(f, in->stream.name, in->topic.name);
     uint32_t partition = in->partition.id;
@@ -98,7 +100,7 @@ void fake_on_poll(struct fake_call *c) {
     uint64_t from_us = in->strategy.kind == IGGY_FROM_TIMESTAMP ? in->strategy.value : NO_TIME;
     struct iggy_cut cut = {.offset = in->strategy.kind == IGGY_FROM_OFFSET ? in->strategy.value : 0,
                            .count_max = in->count,
-                           .bytes_max = INT64_MAX,
+                           .bytes_max = deferred ? deferred->bytes_max : INT64_MAX,
                            .no_producer = f->version < IGGY_0_12_0};
     if (in->strategy.kind == IGGY_FROM_LAST && t->next_offset[partition] > in->count)
         cut.offset = t->next_offset[partition] - in->count;
@@ -106,7 +108,7 @@ void fake_on_poll(struct fake_call *c) {
     struct wbuf out;
     wbuf_init(&out, ANSWER_MAX);
     const enum status st = log_read(f, t, partition, from_us, &cut, &out);
-    if (st) {
+    if (st && (st != ST_IO || deferred)) {
         wbuf_release(&out);
         if (st == ST_IO)
             fake_answer(c, IGGY_ERR_CANNOT_READ_MESSAGE, NULL);
@@ -326,6 +328,10 @@ void fake_set_end(struct fake_server *f, const char *topic, uint32_t partition, 
         if (f->stored[i].topic == t->id && f->stored[i].partition == partition && f->stored[i].end > end)
             f->stored[i].end = 0;
     fake_unlock(f);
+}
+
+int fake_polls_count(struct fake_server *f) {
+    return fake_seen(f, IGGY_CMD_poll_messages) + fake_seen(f, IGGY_CMD_poll_messages_deferred);
 }
 
 uint64_t fake_take_polled(struct fake_server *f, const char *topic) {

@@ -26,6 +26,9 @@ void fake_expect_waiting(struct fake_server *f, int count); /* until so many fet
 void fake_expect_cancels(struct fake_server *f, int count);
 void fake_hang_up_all(struct fake_server *f);
 
+/* The polls that have come, plain and deferred ones. */
+int fake_polls_count(struct fake_server *f);
+
 /* The number of messages that polls of the topic have returned since the last call. */
 uint64_t fake_take_polled(struct fake_server *f, const char *topic);
 
@@ -36,8 +39,8 @@ void fake_shorten_pages(struct fake_server *f, uint32_t count_max);
 void fake_raise_end(struct fake_server *f, const char *topic, uint32_t partition, uint64_t count);
 
 /*
- * A page ends before the batch with this offset. One that would begin there is empty with protocol 0.11,
- * and gets error 4011 with 0.12. Later batches can be read. is_corrupt false restores the batch.
+ * A page ends before the batch with this offset. One that would begin there is empty, but a deferred poll
+ * and a fetch get error 4011. Later batches can be read. is_corrupt false restores the batch.
  */
 void fake_corrupt(struct fake_server *f, const char *topic, uint32_t partition, uint64_t offset,
                   bool is_corrupt);

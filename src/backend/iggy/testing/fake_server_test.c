@@ -532,6 +532,7 @@ static const struct {
     {IGGY_CMD_get_metadata_changes, on_changes},
     {IGGY_CMD_send_messages, on_send},
     {IGGY_CMD_poll_messages, fake_on_poll},
+    {IGGY_CMD_poll_messages_deferred, fake_on_poll},
     {IGGY_CMD_fetch_messages, fake_on_fetch},
     {IGGY_CMD_cancel_deferred_request, fake_on_cancel},
     {IGGY_CMD_create_group, fake_on_create_group},
