@@ -9,6 +9,8 @@
 #include "base/range_set.h"
 
 #define LAST_BATCHES_MAX 5       /* Kafka's limit of max.in.flight.requests.per.connection with idempotence */
+#define REACH_MS         10000   /* a search ends so long before its batch's greatest timestamp (G-66) */
+#define FUTURE_MS_MAX    1000    /* a timestamp that is further ahead of the gateway's clock gives no reach */
 #define NEW_END_US       1000000 /* maximum age of the known end for a new producer (G-41) */
 
 /* A batch that the gateway has written or read. Iggy may have lost it since. */
@@ -51,6 +53,8 @@ struct partition_tail {
     int64_t end, end_us, term;  /* the result, the start and the term of the last ATTEMPT_READ_END */
     int64_t alone_us;           /* from that end until this time, only this gateway has written */
     int64_t first_batches_from; /* no first batch is searched below this offset (G-41) */
+    int64_t old_until;          /* the messages below this offset were appended until old_wall_us (G-66) */
+    uint64_t old_wall_us;
 };
 
 /* A batch that is about to be written. */
@@ -67,6 +71,7 @@ struct batch_attempt {
     bool is_crowded;     /* the gateway may have removed the producer for lack of room */
     bool begins_retry;   /* sequence_gaps_begins_retry */
     bool is_different;   /* from the batch that ATTEMPT_REPEATED has named */
+    uint64_t reach_wall_us; /* by Iggy's clock, no first attempt is older; 0: unknown */
     int64_t refused_us;  /* when Iggy has refused its sequence; 0: it has not */
 
     struct number_range wanted;   /* out: the offsets for ATTEMPT_READ_TAIL and ATTEMPT_READ_BATCH */
@@ -98,6 +103,9 @@ static inline int32_t sequence_plus(int32_t sequence, int64_t count) {
 static inline bool sequence_is_after(int32_t sequence, int32_t other) {
     return sequence_plus(other, -(int64_t)sequence) >= SEQUENCES_HALF;
 }
+
+/* batch_attempt.reach_wall_us for a batch with this greatest timestamp. */
+uint64_t reach_of(int64_t timestamp_ms, int64_t wall_ms);
 
 enum attempt_verdict last_batches_judge(const struct last_batches *l, const struct partition_tail *t,
                                         struct batch_attempt *a) MUST_USE;

@@ -15,7 +15,7 @@
 /* The response to a poll. */
 struct tail_page {
     struct number_range offsets; /* of its messages, not below the poll's; empty: it has none */
-    int64_t found_offset;        /* the end of the producer's last batch below wanted.until; 0: none */
+    int64_t found_offset;        /* below wanted.until; no lower offset needs a search. 0: none */
     int64_t bytes;
     int64_t message_bytes; /* to expect of each message of the next page; above 0 */
     uint64_t appended_us;  /* of its first message, by Iggy's clock */
