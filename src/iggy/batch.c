@@ -362,6 +362,16 @@ static void builder_place(struct iggy_batch_builder *b, uint64_t origin_us, uint
     b->is_unsealed = false;
 }
 
+void iggy_batch_builder_change_ids(struct iggy_batch_builder *b, const struct iggy_u128 *mask,
+                                   const struct iggy_u128 *bits) {
+    assert(b->messages_count > 0);
+    for (uint8_t *p = b->ptr + IGGY_BATCH_HEADER_BYTES; p < b->ptr + b->len; p += message_bytes(p))
+        for (size_t i = 0; i < sizeof mask->b; i++)
+            p[IN_ID + i] = (uint8_t)((p[IN_ID + i] & ~mask->b[i]) | (bits->b[i] & mask->b[i]));
+
+    b->is_unsealed = true;
+}
+
 uint32_t iggy_batch_builders_join(struct iggy_batch_builder *const *builders, int32_t count) {
     struct iggy_batch all = {.origin_timestamp_us = UINT64_MAX, .producer = builders[0]->producer};
     size_t bytes = IGGY_BATCH_HEADER_BYTES;

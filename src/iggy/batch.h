@@ -129,6 +129,10 @@ enum status iggy_batch_builder_add(struct iggy_batch_builder *b, const struct ig
 /* Header and checksums. batch_out is borrowed: until the next init, or release. At least one message must have been added. */
 void iggy_batch_builder_finish(struct iggy_batch_builder *b, struct bytes *batch_out);
 
+/* Replaces the bits of `mask` in each id of a finished builder. The checksums are left to the next join. */
+void iggy_batch_builder_change_ids(struct iggy_batch_builder *b, const struct iggy_u128 *mask,
+                                   const struct iggy_u128 *bits);
+
 /*
  * Makes one batch for a send of count >= 1 finished builders, without a copy: it consists of all bytes of the
  * first one, and the frames of the others. Renumbers the messages, and writes the checksums and the first

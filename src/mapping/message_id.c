@@ -40,6 +40,28 @@ uint64_t message_id_hash(const struct iggy_u128 *id) {
     return XXH3_64bits(id->b, sizeof id->b) | UINT64_C(1) << 63;
 }
 
+void message_ids_set_alias(struct iggy_batch_builder *b, int32_t alias) {
+    const uint64_t tag = MESSAGE_ALIAS_TAG << MESSAGE_PRODUCER_BITS;
+    struct iggy_u128 mask = {0}, bits = {0};
+    assert(alias >= 0);
+    le_set64(mask.b, (uint64_t)UINT32_MAX << 32);
+    le_set64(mask.b + sizeof tag, tag);
+
+    if (alias == 0) {
+        bits = message_id_of(0, message_ids_take(1).low, 0, false);
+    } else {
+        le_set64(bits.b, (uint64_t)alias << 32);
+        le_set64(bits.b + sizeof tag, tag);
+    }
+    iggy_batch_builder_change_ids(b, &mask, &bits);
+}
+
+int32_t message_id_alias(const struct iggy_u128 *id) {
+    const uint64_t low = le_get64(id->b), high = le_get64(id->b + sizeof low);
+    const bool has_alias = (high >> MESSAGE_PRODUCER_BITS & MESSAGE_ALIAS_TAG) == MESSAGE_ALIAS_TAG;
+    return has_alias && low >> 32 <= INT32_MAX ? (int32_t)(low >> 32) : 0;
+}
+
 bool message_run_add(struct message_run *run, const struct iggy_message *m, int64_t offset) {
     const uint64_t low = le_get64(m->id.b), high = le_get64(m->id.b + sizeof low);
     const uint64_t before = le_get64(run->id.b);

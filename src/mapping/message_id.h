@@ -46,14 +46,24 @@ uint64_t message_producer(uint64_t partition, struct str principal, int64_t id, 
 /* A key for one message; never 0, and never that of a producer. */
 uint64_t message_id_hash(const struct iggy_u128 *id);
 
+/* Bits 32 to 42 of an attempt. With all of them set, the bits below name an alias of the producer (G-64). */
+#define MESSAGE_ALIAS_TAG UINT64_C(0x7ff)
+
 /* attempt: differs for each conversion of a batch. sequence: may have passed INT32_MAX. */
 static inline struct iggy_u128 message_id_of(uint64_t producer, uint64_t attempt, uint32_t sequence,
                                              bool is_last) {
+    const uint64_t high = attempt >> 32 & MESSAGE_ALIAS_TAG;
     struct iggy_u128 id = {0};
     le_set64(id.b, attempt << 32 | (is_last ? MESSAGE_IS_LAST : 0) | (sequence & INT32_MAX));
-    le_set64(id.b + sizeof attempt, producer | (attempt >> 32 & 0x7ff) << MESSAGE_PRODUCER_BITS);
+    le_set64(id.b + sizeof attempt, producer | (high - (high == MESSAGE_ALIAS_TAG)) << MESSAGE_PRODUCER_BITS);
     return id;
 }
+
+/* Writes an alias into the ids of a producer's finished batch, or with 0 a new attempt. Join it afterwards. */
+void message_ids_set_alias(struct iggy_batch_builder *b, int32_t alias);
+
+/* The alias in the id of a producer's message; 0: none. Release 0.7.0 can have written a random one. */
+int32_t message_id_alias(const struct iggy_u128 *id);
 
 /* Consecutive messages of one attempt of a producer's batch. Zeroed is empty. */
 struct message_run {

@@ -72,3 +72,36 @@ TEST(a_message_of_an_iggy_client_ends_no_batch_whatever_its_id) {
     struct message_run run = {0};
     CHECK(!run_add(&run, "a", 1, 0, 0));
 }
+
+TEST(no_attempt_is_taken_for_an_alias) {
+    const struct iggy_u128 id = message_id_of(MESSAGE_PRODUCER_TAG | 5, MESSAGE_ALIAS_TAG << 32 | 9, 3, true);
+    CHECK_EQ(message_id_alias(&id), 0);
+}
+
+/* MAPPING.md has these bits. */
+TEST(an_alias_replaces_only_the_attempt_of_an_id) {
+    struct iggy_batch_builder builder = {0}, *one = &builder;
+    struct iggy_batch batch;
+    struct bytes bytes;
+    uint8_t *body;
+    const struct iggy_u128 id = message_id_of(MESSAGE_PRODUCER_TAG | 5, UINT64_C(0x123fedcba98), 3, true);
+    CHECK_EQ(iggy_batch_builder_init(&builder, 1, 0), ST_OK);
+    CHECK_EQ(iggy_batch_builder_add(&builder, &id, 1, 1, 0, &body), ST_OK);
+    *body = 'a';
+    iggy_batch_builder_finish(&builder, &bytes);
+
+    message_ids_set_alias(&builder, 0x1234);
+    CHECK_EQ(iggy_batch_builders_join(&one, 1), 1);
+    CHECK_EQ(iggy_batch_read(bytes, false, &batch), ST_OK);
+    CHECK_EQ(iggy_batch_check(&batch, true), ST_OK);
+    struct message_run run = message_run_of(&batch);
+    CHECK_EQ(le_get64(run.id.b), UINT64_C(0x0000123480000003));
+    CHECK_EQ(le_get64(run.id.b + 8), UINT64_C(0x4bff800000000005));
+    CHECK_EQ(message_id_alias(&run.id), 0x1234);
+
+    message_ids_set_alias(&builder, 0);
+    run = message_run_of(&batch);
+    CHECK_EQ(le_get32(run.id.b), 0x80000003);
+    CHECK_EQ(message_id_alias(&run.id), 0);
+    iggy_batch_builder_release(&builder);
+}

@@ -26,11 +26,13 @@ static void poll_send(struct poll_request *p) {
                                                                        : 0,
                                .accepts_truncated = true};
 
-    if (p->reports_faults && protocol_has_deferred_poll(iggy_cluster_version(p->loop->bridge->settings.cluster))) {
-        p->deferred = (struct iggy_poll_messages_deferred_req){.poll = p->body,
-                                                               .min_count = 1,
-                                                               .bytes_max = POLL_BYTES_MAX,
-                                                               .request_timeout_us = RESPONSE_WITHIN_MS * 1000};
+    if (p->reports_faults &&
+        protocol_has_deferred_poll(iggy_cluster_version(p->loop->bridge->settings.cluster))) {
+        p->deferred =
+            (struct iggy_poll_messages_deferred_req){.poll = p->body,
+                                                     .min_count = 1,
+                                                     .bytes_max = POLL_BYTES_MAX,
+                                                     .request_timeout_us = RESPONSE_WITHIN_MS * 1000};
         bridge_call(p->loop, r, IGGY_CMD_poll_messages_deferred, &p->deferred, poll_on_answer);
     } else {
         bridge_call(p->loop, r, IGGY_CMD_poll_messages, &p->body, poll_on_answer);

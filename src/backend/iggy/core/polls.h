@@ -33,7 +33,7 @@ struct poll_request {
     struct iggy_request request;
     struct iggy_poll_messages_req body;
     struct iggy_poll_messages_deferred_req deferred; /* private: the body with reports_faults */
-    int32_t copy; /* in: the node to ask first, as request.copy */
+    int32_t copy;                                    /* in: the node to ask first, as request.copy */
 
     /*
      * in: from protocol 0.12 on, a fault of Iggy's disk is an error, and not an empty page. The page then ends

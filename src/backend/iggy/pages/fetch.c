@@ -11,9 +11,9 @@
 #include "iggy/errors.h"
 #include "net/loop.h"
 
-#define DECODED_BYTES_MAX  ((size_t)1 << 20) /* at most 1000 partitions of about 100 bytes */
-#define REVIEW_MS          500
-#define UNUSED_US_MAX      ((int64_t)2000000) /* a wait continues this long for a consumer's next Fetch */
+#define DECODED_BYTES_MAX ((size_t)1 << 20) /* at most 1000 partitions of about 100 bytes */
+#define REVIEW_MS         500
+#define UNUSED_US_MAX     ((int64_t)2000000) /* a wait continues this long for a consumer's next Fetch */
 
 /*
  * The server prefers the first partitions of a request. So the order changes for a connection whenever one of

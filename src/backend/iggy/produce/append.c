@@ -38,10 +38,8 @@ void part_end(struct producer_part *part, enum status st) {
     sequence_gaps_note(&ps->sequence_gaps, c->append->connection, part->part, st == ST_OK, now_of(c));
     record_gaps_note(&ps->record_gaps, &c->source, part->part, &part->marks, st, now_of(c));
 
-    /* Without a start offset, Java repeats the batch unchanged instead of beginning a new epoch (D1-21). */
+    assert(st != ST_UNKNOWN_PRODUCER); /* G-64 */
     part->part->status = st;
-    if (st == ST_UNKNOWN_PRODUCER)
-        part->part->start_offset = 0;
     if (st)
         part->part->append_ms = -1;
 

@@ -673,7 +673,7 @@ TEST(refused_sends_say_why) {
         {IGGY_ERR_TRANSIENT_NOT_COMMITTED, ST_TIMED_OUT},
         {IGGY_ERR_PRODUCER_SEQUENCE_OUT_OF_ORDER, ST_BAD_SEQUENCE},
         {IGGY_ERR_PRODUCER_EPOCH_FENCED, ST_FENCED},
-        {IGGY_ERR_PRODUCER_UNKNOWN, ST_UNKNOWN_PRODUCER},
+        {IGGY_ERR_PRODUCER_UNKNOWN, ST_REFUSED},
         {IGGY_ERR_TOO_BIG_MESSAGE_PAYLOAD, ST_TOO_BIG},
         {IGGY_ERR_REQUEST_ALREADY_APPLIED, ST_OK},
         {IGGY_ERR_CANNOT_APPEND_MESSAGE, ST_IO},
@@ -975,15 +975,6 @@ TEST(batches_behind_a_failed_one_are_not_sent) { /* G-6, G-8 */
         CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_send_messages), 1);
         rig_close(&rig);
     }
-}
-
-TEST(a_forgotten_producer_gets_a_start_offset) { /* D1-21 */
-    struct turn turn;
-    queue_up((struct rig_options){0}, &turn, &numbered[1], 1);
-    answer_send(1, IGGY_ERR_PRODUCER_UNKNOWN);
-    check_end(&turn, ST_UNKNOWN_PRODUCER, -1);
-    CHECK_EQ(turn.append.parts[0].start_offset, 0);
-    rig_close(&rig);
 }
 
 TEST(an_idempotent_producer_may_repeat_a_write_whose_outcome_is_forgotten) {

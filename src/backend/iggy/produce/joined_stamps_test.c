@@ -257,7 +257,7 @@ TEST(the_search_for_a_joined_batch_serves_the_retry_after_a_timeout) {
     struct last_batches l = {0};
     const struct partition_tail tail = {.end = 1000, .end_us = 2};
     struct batch_attempt a = {.sequence = 5, .count = 1, .arrived_us = 1, .refused_us = 1};
-    last_batches_searched(&l, &(struct last_batches){0}, (struct number_range){0, 900}, 5);
+    last_batches_searched(&l, &(struct last_batches){0}, (struct number_range){0, 900}, 5, 0);
 
     CHECK_EQ(last_batches_explain(&l, &tail, &a), ATTEMPT_READ_TAIL);
     CHECK_EQ(a.wanted.from, 900);

@@ -17,6 +17,7 @@
 struct logged_batch {
     int64_t last_offset;
     int32_t last_sequence, count;
+    int32_t alias;        /* aliases.h */
     uint64_t content;     /* a hash of its payloads and headers; from a read, as the next three */
     int64_t time_ms;      /* of its last message */
     int64_t read_us;      /* when the last read that has shown it began */
@@ -30,12 +31,14 @@ struct last_batches {
     int32_t count;
     int64_t sought_offset, sought_us; /* the last_offset and the start of the last ATTEMPT_READ_BATCH */
     int64_t from_offset;              /* the end before this gateway sent the first batch; otherwise 0 */
-    int64_t searched_until;           /* the end of a search whose result no verdict has used yet; 0: none */
-    int32_t searched_sequence;        /* the last one of the batch that it has sought */
+    int64_t searched_until;           /* the end of the last search for a refused batch; 0: none */
+    int32_t searched_sequence;        /* its result serves the batches that end with this one or later */
+    uint64_t searched_wall_us;        /* its reach */
 
-    uint64_t connection; /* of the last batch that this gateway has sent, as the next three */
-    int64_t term;        /* 0: it has sent none */
+    uint64_t connection; /* of the last batch that this gateway has sent, as the next four */
+    int64_t term;        /* 0: it has sent none. With protocol 0.12, only a confirmed batch counts */
     int32_t next_sequence;
+    int32_t alias;
     bool is_unsure; /* it has failed, or is not the last in the log */
 
     bool is_fenced;        /* the producer has begun its next epoch */
@@ -64,15 +67,17 @@ struct batch_attempt {
     const void *writer; /* has one write in flight at a time; not NULL */
     int64_t term;       /* above 0 */
     int64_t arrived_us, now_us;
-    int64_t known_end;   /* with sequence 0: the partition has at least this end; otherwise 0 */
-    bool is_issued_here; /* with sequence 0: no other process can have written for the producer */
-    bool is_cluster;     /* a former leader may still be writing */
-    bool is_cut_off;     /* other gateways can write for the producer within this term */
-    bool is_crowded;     /* the gateway may have removed the producer for lack of room */
-    bool begins_retry;   /* sequence_gaps_begins_retry */
-    bool is_different;   /* from the batch that ATTEMPT_REPEATED has named */
+    int64_t known_end;      /* with sequence 0: the partition has at least this end; otherwise 0 */
+    bool is_issued_here;    /* with sequence 0: no other process can have written for the producer */
+    bool is_cluster;        /* a former leader may still be writing */
+    bool is_cut_off;        /* other gateways can write for the producer within this term */
+    bool is_crowded;        /* the gateway may have removed the producer for lack of room */
+    bool begins_retry;      /* sequence_gaps_begins_retry */
+    bool is_different;      /* from the batch that ATTEMPT_REPEATED has named */
     uint64_t reach_wall_us; /* by Iggy's clock, no first attempt is older; 0: unknown */
-    int64_t refused_us;  /* when Iggy has refused its sequence; 0: it has not */
+    int64_t refused_us;     /* when Iggy has last refused its stamp; 0: it has not */
+    bool is_known; /* Iggy has refused the sequence of one of its stamps, so it holds that producer */
+    int32_t alias; /* with which it was sent last, or is sent next; aliases.h */
 
     struct number_range wanted;   /* out: the offsets for ATTEMPT_READ_TAIL and ATTEMPT_READ_BATCH */
     bool is_first;                /* out: the batch counts as a first one, and is searched in one page */
@@ -118,20 +123,29 @@ enum attempt_verdict last_batches_look_up(const struct last_batches *l, const st
                                           struct batch_attempt *a, int64_t from_offset) MUST_USE;
 
 /*
- * The same for a batch with refused_us (G-50). Never ATTEMPT_WRITE or ATTEMPT_WAIT. Its ATTEMPT_READ_TAIL also
- * reads the offsets that are known, and ends with last_batches_searched.
+ * The same for a batch with refused_us (G-50, G-64). Never ATTEMPT_WAIT. Its ATTEMPT_READ_TAIL also reads the
+ * offsets that are known, and ends with last_batches_searched. ATTEMPT_WRITE: with another alias.
  */
 enum attempt_verdict last_batches_explain(struct last_batches *l, const struct partition_tail *t,
                                           struct batch_attempt *a) MUST_USE;
 
+/* Iggy has refused the batch's stamp. is_known: for its sequence, and not as that of an unknown producer. */
+void attempt_refuse(struct batch_attempt *a, bool is_known, int64_t now_us);
+
+/* Protocol 0.12: the alias with which a batch is sent first. */
+int32_t last_batches_alias(const struct last_batches *l, const struct batch_attempt *a);
+
+/* Protocol 0.12: Iggy has confirmed the batch. base_offset -1: unknown. */
+void last_batches_stamped(struct last_batches *l, const struct batch_attempt *a, int64_t base_offset);
+
 /*
  * Replaces the batches from offsets.from on, which Iggy may have lost, by those that the search has found.
- * last_sequence: of the batch that was sought.
+ * last_sequence: of the batch that was sought. reach_wall_us: of the search.
  */
 void last_batches_searched(struct last_batches *l, const struct last_batches *found,
-                           struct number_range offsets, int32_t last_sequence);
+                           struct number_range offsets, int32_t last_sequence, uint64_t reach_wall_us);
 
-/* The caller follows this verdict. After ATTEMPT_WRITE, it calls last_batches_end. */
+/* Protocol 0.11: the caller follows this verdict. After ATTEMPT_WRITE, it calls last_batches_end. */
 void last_batches_begin(struct last_batches *l, const struct batch_attempt *a, enum attempt_verdict verdict);
 
 /* The batch is no longer in flight. base_offset -1: unknown, or not stored. */

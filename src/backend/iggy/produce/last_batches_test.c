@@ -25,7 +25,7 @@ static void model_read(int gateway, const struct batch_attempt *a, enum attempt_
     m.now_us++;
 
     if (kind == ATTEMPT_READ_END) {
-        *t = (struct partition_tail){t->known, (int64_t)m.count * 2, m.now_us, a->term, 0, 0};
+        *t = (struct partition_tail){t->known, (int64_t)m.count * 2, m.now_us, .term = a->term};
         return;
     }
     if (kind == ATTEMPT_READ_BATCH) {

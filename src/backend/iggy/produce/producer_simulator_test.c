@@ -2,7 +2,7 @@
  * Idempotent producers, as librdkafka and the Java client are, whose connections break, before a server that does everything a server may: answers
  * late, out of order (0.11) or not at all, refuses, hangs up, forgets its sessions. What is acknowledged must be stored. With 0.12 each batch is
  * stored once, in order; with 0.11 the first copies are in order (G-5, G-6). If every write has a known outcome, 0.11 also stores
- * each batch once, and every acknowledgement has its offset (G-22).
+ * each batch once, and every acknowledgement has its offset (G-22). A server of 0.12 may also forget its producers (G-64).
  *
  * No batch may be answered with OUT_OF_ORDER_SEQUENCE_NUMBER or UNKNOWN_PRODUCER_ID. librdkafka ends when it gets that for the batch that it takes
  * for the next one. For a later batch, it begins a new epoch and numbers anew all batches that are not acknowledged. Those that are stored without
@@ -53,6 +53,7 @@ struct simulation {
     int left_count;
     int faults_left;
     bool has_outcomes; /* the server answers every write in time */
+    int forgets_left, forgets_max;
     int64_t end_ms;
 };
 
@@ -218,8 +219,32 @@ static void server_fault(struct fake_server *f) {
     }
 }
 
+/*
+ * Iggy forgets only after a long time. Then no request of a closed connection is left, and no write with
+ * sequence 0 is still repeated.
+ */
+static bool server_may_forget(const struct fake_server *f) {
+    for (int i = 0, has_ended; i < sim.left_count; i++)
+        if (sem_getvalue(&sim.left[i]->ended, &has_ended) || !has_ended)
+            return false;
+
+    int32_t next[LINES] = {0};
+    for (const struct fake_send *s = f->sends; s < f->sends + f->sends_count; s++) {
+        const struct line *line = &sim.lines[s->partition];
+        if (s->producer.base_sequence == 0 && next[s->partition] >= line->first[line->acked])
+            return false;
+        next[s->partition] += (int32_t)s->messages_count;
+    }
+    return f->held_count == 0;
+}
+
 static void server_step(struct fake_server *f) {
     fake_lock(f);
+    if (sim.forgets_left > 0 && below(10) == 0 && server_may_forget(f)) {
+        sim.forgets_left--;
+        f->producers_count = 0;
+    }
+
     if (f->held_count > 0 && sim.faults_left > 0 && below(10) == 0) {
         sim.faults_left--;
         server_fault(f);
@@ -247,8 +272,12 @@ static void check_stored_once(const struct line *line) {
         const struct fake_send *s = &f->sends[i];
         if (s->partition != (uint32_t)line->partition)
             continue;
-        CHECK_EQ(s->producer.id, line->producer_id);
-        CHECK_EQ(s->producer.base_sequence, next);
+        if (sim.forgets_left < sim.forgets_max) {
+            CHECK_EQ(s->first, next);
+        } else {
+            CHECK_EQ(s->producer.id, line->producer_id);
+            CHECK_EQ(s->producer.base_sequence, next);
+        }
         next += (int32_t)s->messages_count;
     }
     CHECK_EQ(next, line->first[BATCHES]);
@@ -260,12 +289,14 @@ static void set_round_trip(struct bridge_loop *l, void *arg) {
     l->producers->round_trip_us_min = sim.seed % 2 == 0 ? 12000 : 0;
 }
 
-static void round_run(uint32_t version, uint32_t seed, bool has_outcomes) {
+static void round_run(uint32_t version, uint32_t seed, bool has_outcomes, int forgets_max) {
     sim = (struct simulation){.version = version,
                               .seed = seed,
                               .random = seed,
                               .faults_left = FAULTS,
-                              .has_outcomes = has_outcomes};
+                              .has_outcomes = has_outcomes,
+                              .forgets_left = forgets_max,
+                              .forgets_max = forgets_max};
     struct fake_server *f = &sim.rig.server;
     rig_open(&sim.rig,
              (struct rig_options){.version = version, .loops_count = 2, .sessions = (int32_t)below(3)});
@@ -298,20 +329,24 @@ static void round_run(uint32_t version, uint32_t seed, bool has_outcomes) {
     rig_close(&sim.rig);
 }
 
-static void rounds_run(uint32_t version, bool has_outcomes) {
+static void rounds_run(uint32_t version, bool has_outcomes, int forgets_max) {
     uint64_t first = test_number("PRODUCER_SEED", 1), count = test_number("PRODUCER_ROUNDS", ROUNDS);
     for (uint64_t i = 0; i < count; i++)
-        round_run(version, (uint32_t)(first + i), has_outcomes);
+        round_run(version, (uint32_t)(first + i), has_outcomes, forgets_max);
 }
 
 TEST_COSTLY(acknowledged_batches_are_stored_by_0_11_whatever_the_server_does) {
-    rounds_run(IGGY_0_11, false);
+    rounds_run(IGGY_0_11, false, 0);
 }
 
 TEST_COSTLY(retries_are_stored_once_by_0_11_if_every_outcome_is_known) {
-    rounds_run(IGGY_0_11, true);
+    rounds_run(IGGY_0_11, true, 0);
 }
 
 TEST_COSTLY(acknowledged_batches_are_stored_by_0_12_whatever_the_server_does) {
-    rounds_run(IGGY_0_12_2, false);
+    rounds_run(IGGY_0_12_2, false, 0);
+}
+
+TEST_COSTLY(batches_are_stored_once_by_0_12_also_if_it_forgets_their_producers) {
+    rounds_run(IGGY_0_12_2, false, 8);
 }

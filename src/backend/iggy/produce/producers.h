@@ -36,8 +36,8 @@ struct producers {
     struct link closing;               /* producer.use_link */
     int32_t count, count_max;
     struct producer shared;
-    struct iggy_writer *searcher; /* producers_searcher; closed with shared. NULL: none yet */
-    int64_t searched_ms;          /* when it last got a page */
+    struct iggy_writer *searcher;    /* producers_searcher; closed with shared. NULL: none yet */
+    int64_t searched_ms;             /* when it last got a page */
     struct link lanes[LANE_BUCKETS]; /* lane.link */
 
     /* producer_call.lookup_link, by the connection's number, and in the order of the calls. */

@@ -266,7 +266,7 @@ struct bytes rig_batch(struct bridge_rig *rig, struct batch_want want) {
     }
     if (want.producer_id) {
         b.producer_id = want.producer_id;
-        b.producer_epoch = 0;
+        b.producer_epoch = want.epoch;
         b.base_sequence = want.sequence;
     }
     CHECK_EQ(batch_builder_finish(&b, 0, want.codec, &scratch, &made), ST_OK);

@@ -95,6 +95,7 @@ struct batch_want {
     enum codec codec;
     int64_t producer_id; /* 0: none */
     int32_t sequence;
+    int16_t epoch;
     int64_t later_ms; /* than the usual timestamp */
     bool numbered;    /* a value is its record's number, sequence and on, in 4 bytes */
 };

@@ -22,7 +22,7 @@
 #define FAKE_HELD_MAX       256
 #define FAKE_GROUPS_MAX     256
 #define FAKE_OFFSETS_MAX    512
-#define FAKE_PRODUCERS_MAX  16
+#define FAKE_PRODUCERS_MAX  64
 #define FAKE_REPEATS_MAX    5
 #define FAKE_USERS_MAX      8
 #define FAKE_NODES_MAX      3
