@@ -9,6 +9,10 @@
 
 #define DECODED_BYTES_MAX 4096
 
+/* Of the limit of a deferred poll. A larger first message comes alone. */
+#define EXPECTED_BYTES_MAX ((int64_t)4 << 20)
+#define SPARE_BYTES        (64 << 10)
+
 static void poll_on_answer(struct op *op);
 
 static void poll_send(struct poll_request *p) {
@@ -28,10 +32,11 @@ static void poll_send(struct poll_request *p) {
 
     if (p->reports_faults &&
         protocol_has_deferred_poll(iggy_cluster_version(p->loop->bridge->settings.cluster))) {
+        const int64_t bytes = MIN(p->expected_bytes, EXPECTED_BYTES_MAX);
         p->deferred =
             (struct iggy_poll_messages_deferred_req){.poll = p->body,
                                                      .min_count = 1,
-                                                     .bytes_max = POLL_BYTES_MAX,
+                                                     .bytes_max = (uint32_t)(bytes + bytes / 4 + SPARE_BYTES),
                                                      .request_timeout_us = RESPONSE_WITHIN_MS * 1000};
         bridge_call(p->loop, r, IGGY_CMD_poll_messages_deferred, &p->deferred, poll_on_answer);
     } else {

@@ -11,8 +11,6 @@
 /* The time limit of a deferred poll or a fetch, after its wait. As in Iggy's SDK, and less than CALL_MS. */
 #define RESPONSE_WITHIN_MS ((int64_t)10000)
 
-#define POLL_BYTES_MAX ((uint32_t)4 << 20)
-
 struct message_page {
     struct bytes messages; /* Iggy batches, in the frame of the response */
     uint32_t count;
@@ -37,9 +35,10 @@ struct poll_request {
 
     /*
      * in: from protocol 0.12 on, a fault of Iggy's disk is an error, and not an empty page. The page then ends
-     * early at POLL_BYTES_MAX.
+     * early if it is much larger than expected_bytes, because Iggy reserves memory by the poll's limit.
      */
     bool reports_faults;
+    int64_t expected_bytes;
 
     /* in: where any copy may answer, ask each node that is up, and return the answer with the highest end. */
     bool wants_end;

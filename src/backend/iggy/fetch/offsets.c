@@ -139,6 +139,7 @@ static void search_poll(struct offset_search *s, enum search_step step, uint8_t 
     s->poll.body.strategy = (struct iggy_polling){strategy, (uint64_t)value};
     s->poll.request.deadline_ms = s->all->call->deadline_ms;
     s->poll.reports_faults = step != STEP_EDGE && step != STEP_RESET;
+    s->poll.expected_bytes = bytes;
     poll_start(&s->poll, s->all->loop, s->metadata, (uint32_t)s->call->partition, search_on_page);
 }
 

@@ -145,6 +145,32 @@ TEST(a_forgotten_producer_skips_a_batch_only_when_it_insists) {
     rig_close(&rig);
 }
 
+TEST(no_batch_overtakes_the_first_of_its_epoch_or_one_that_a_recreated_topic_lacks) {
+    open_and_forget();
+    send_batch(2, 6);
+    send_as(1, (struct batch_want){.epoch = 1}, -1);
+    send_as(0, (struct batch_want){.epoch = 1}, 9);
+    send_as(1, (struct batch_want){.epoch = 1}, 12);
+
+    fake_remove_topic(&rig.server, "t");
+    fake_add_topic(&rig.server, "kafka", "t", 1);
+    metadata_invalidate(rig.bridge, STR("t"));
+    send_as(3, (struct batch_want){.epoch = 1}, -1);
+    send_as(2, (struct batch_want){.epoch = 1}, 0);
+    rig_close(&rig);
+}
+
+TEST(other_records_with_the_first_sequence_of_an_alias_are_not_acknowledged) {
+    struct turn turn;
+    open_and_forget();
+    send_batch(2, 6);
+
+    begin(&turn, 2, (struct batch_want){.letter = 'x'});
+    turn_end(&turn);
+    CHECK_EQ(turn.append.parts[0].status, ST_BAD_SEQUENCE);
+    rig_close(&rig);
+}
+
 TEST(an_old_batch_of_a_closed_connection_is_not_stored_under_a_new_alias) {
     open_and_forget();
     for (int32_t number = 2; number < 9; number++)

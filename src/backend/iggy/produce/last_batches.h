@@ -69,6 +69,7 @@ struct batch_attempt {
     int64_t arrived_us, now_us;
     int64_t known_end;      /* with sequence 0: the partition has at least this end; otherwise 0 */
     bool is_issued_here;    /* with sequence 0: no other process can have written for the producer */
+    bool is_first_epoch;    /* of the producer */
     bool is_cluster;        /* a former leader may still be writing */
     bool is_cut_off;        /* other gateways can write for the producer within this term */
     bool is_crowded;        /* the gateway may have removed the producer for lack of room */

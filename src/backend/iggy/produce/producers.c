@@ -15,7 +15,7 @@
  */
 #define JOINING_SESSIONS_MAX 8
 
-/* Pages in flight on one connection of the searcher, and the large ones among them. Each makes about 8 MiB. */
+/* Pages in flight on one connection of the searcher, and the large ones among them. Each limit is about 8 MiB. */
 #define SEARCH_PAGES_MAX       32
 #define SEARCH_LARGE_PAGES_MAX 2
 
