@@ -126,6 +126,19 @@ TEST(a_producer_continues_in_a_recreated_topic) {
     rig_close(&rig);
 }
 
+TEST(a_search_in_a_topic_that_another_gateway_has_recreated_is_not_refused_again) {
+    struct turn turn;
+    open_and_forget();
+    fake_remove_topic(&rig.server, "t");
+    fake_add_topic(&rig.server, "kafka", "t", 1);
+
+    begin(&turn, 2, (struct batch_want){0});
+    turn_end(&turn);
+    CHECK_EQ(turn.append.parts[0].status, ST_UNAVAILABLE);
+    send_batch(2, 0);
+    rig_close(&rig);
+}
+
 TEST(an_unknown_producer_begins_with_any_sequence) {
     open_empty();
     send_batch(40, 0);
