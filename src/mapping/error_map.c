@@ -35,6 +35,7 @@ static const struct error_row {
     {IGGY_ERR_TRANSIENT_NOT_COMMITTED, .status = ST_TIMED_OUT, .read = ST_UNAVAILABLE,
      .offsets = ST_UNAVAILABLE},
     {IGGY_ERR_TASK_TIMEOUT, .status = ST_TIMED_OUT, .read = ST_UNAVAILABLE, .offsets = ST_UNAVAILABLE},
+    {IGGY_ERR_REQUEST_TOO_OLD, .status = ST_TIMED_OUT, .read = ST_UNAVAILABLE, .offsets = ST_UNAVAILABLE},
     /* Nothing was done. */
     {IGGY_ERR_NOT_CONNECTED, .status = ST_UNAVAILABLE},
     {IGGY_ERR_CLIENT_SHUTDOWN, .status = ST_UNAVAILABLE},
@@ -46,8 +47,8 @@ static const struct error_row {
     {IGGY_ERR_NOT_PRIMARY, .status = ST_UNAVAILABLE},
     {IGGY_ERR_DEFERRED_POLL_CAPACITY_EXCEEDED, .status = ST_UNAVAILABLE},
     {IGGY_ERR_PARTITION_HISTORY_CHANGED, .status = ST_UNAVAILABLE},
-    /* The server no longer knows whether it handled the request. Producers must not retry. */
-    {IGGY_ERR_REQUEST_TOO_OLD, .status = ST_REFUSED, .offsets = ST_UNAVAILABLE},
+    /* The gateway has checked the client's batch and built Iggy's, so the bytes have changed after that. */
+    {IGGY_ERR_INVALID_BATCH_CHECKSUM, .status = ST_REFUSED, .send = ST_UNAVAILABLE},
     {IGGY_ERR_INVALID_TOPIC_NAME, .status = ST_BAD_NAME},
     {IGGY_ERR_STREAM_NAME_ALREADY_EXISTS, .status = ST_EXISTS},
     {IGGY_ERR_TOPIC_NAME_ALREADY_EXISTS, .status = ST_EXISTS},

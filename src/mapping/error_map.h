@@ -9,7 +9,7 @@ enum iggy_call_kind {
     IGGY_CALL_SEND,
     IGGY_CALL_READ,    /* polls and lookups */
     IGGY_CALL_ADMIN,   /* create, delete, change and look up topics */
-    IGGY_CALL_OFFSETS, /* store, get and delete the offsets of groups */
+    IGGY_CALL_OFFSETS, /* store, get and delete the offsets of groups, and create a group for them */
 };
 
 /*

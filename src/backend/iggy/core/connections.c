@@ -115,7 +115,7 @@ static enum status status_of_answer(const struct iggy_request *r, enum iggy_call
         log_line_limited(LOG_WARN, "iggy", "the Iggy server can't store data: its disk may be full",
                          LTEXT("command", r->command ? r->command->name : "?"), LINT("code", r->code),
                          LTEXT("error", iggy_error_name(r->code)));
-    else if (st == ST_REFUSED || st == ST_IO)
+    else if (st == ST_REFUSED || st == ST_IO || r->code == IGGY_ERR_INVALID_BATCH_CHECKSUM)
         log_line_limited(LOG_WARN, "iggy", "the Iggy server refused a request",
                          LTEXT("command", r->command ? r->command->name : "?"), LINT("code", r->code),
                          LTEXT("error", iggy_error_name(r->code)));

@@ -266,7 +266,7 @@ static enum status request_take_offset(struct offset_request *r) {
 
 static void request_on_created(struct op *op) {
     struct offset_request *r = container_of(op, struct offset_request, request.op);
-    enum status st = bridge_status(&r->request, IGGY_CALL_ADMIN);
+    enum status st = bridge_status(&r->request, IGGY_CALL_OFFSETS);
     struct link ready;
     list_init(&ready);
     list_move_all(&ready, &r->waiting);

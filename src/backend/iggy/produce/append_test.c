@@ -677,7 +677,8 @@ TEST(refused_sends_say_why) {
         {IGGY_ERR_TOO_BIG_MESSAGE_PAYLOAD, ST_TOO_BIG},
         {IGGY_ERR_REQUEST_ALREADY_APPLIED, ST_OK},
         {IGGY_ERR_CANNOT_APPEND_MESSAGE, ST_IO},
-        {IGGY_ERR_INVALID_BATCH_CHECKSUM, ST_REFUSED},
+        {IGGY_ERR_INVALID_COMMAND, ST_REFUSED},
+        {IGGY_ERR_INVALID_BATCH_CHECKSUM, ST_UNAVAILABLE},
     };
     rig_open(&rig, (struct rig_options){.version = IGGY_0_11});
     fake_add_topic(&rig.server, "kafka", "t", 1);

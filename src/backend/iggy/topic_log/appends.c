@@ -71,10 +71,7 @@ static void batch_on_sent(struct op *op) {
     struct topic_log *log = container_of(op, struct topic_log, appends.request.op);
     struct log_appends *all = &log->appends;
 
-    /* Unlike a producer's batch, an entry may be stored twice. So it is repeated when Iggy has forgotten the result. */
-    enum status st = all->request.code == IGGY_ERR_REQUEST_TOO_OLD
-                         ? ST_TIMED_OUT
-                         : bridge_status(&all->request, IGGY_CALL_SEND);
+    enum status st = bridge_status(&all->request, IGGY_CALL_SEND);
     const int64_t base = st ? -1 : iggy_request_base_offset(&all->request);
     const uint64_t end = base < 0 ? 0 : (uint64_t)base + all->send.body.target.messages_count;
     if (!st)
