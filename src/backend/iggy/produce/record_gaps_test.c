@@ -78,6 +78,13 @@ TEST(records_that_met_a_full_disk_are_not_overtaken) {
     check_no_gap();
 }
 
+TEST(records_that_met_a_refused_password_are_not_overtaken) { /* F-4 */
+    end(arrive("a"), ST_LOGIN_REFUSED);
+    CHECK(!passes("b"));
+    CHECK(passes("ab"));
+    check_no_gap();
+}
+
 TEST(equal_records_leave_no_gap) {
     end(arrive("abab"), ST_UNAVAILABLE);
     CHECK(!passes("bca"));
