@@ -47,8 +47,24 @@ int16_t kerr_of(enum status st) {
     return codes[st];
 }
 
+/* The gateway keeps trying a refused password, so for records and offsets the refusal is an outage (F-4). */
+static enum status status_for_application(enum status st) {
+    return st == ST_LOGIN_REFUSED ? ST_UNAVAILABLE : st;
+}
+
 int16_t kerr_of_append(enum status st) {
-    return st == ST_CORRUPT ? KERR_KAFKA_STORAGE_ERROR : kerr_of(st); /* the log is damaged, not the batch */
+    if (st == ST_CORRUPT)
+        return KERR_KAFKA_STORAGE_ERROR; /* the log is damaged, not the batch */
+    return kerr_of(status_for_application(st));
+}
+
+/*
+ * After REQUEST_TIMED_OUT, a Java consumer takes the topic for missing and asks again only after 5 minutes.
+ * After NOT_LEADER_OR_FOLLOWER, librdkafka 2.0 fails all records of the topic (D4-18).
+ */
+int16_t kerr_of_metadata(enum status st) {
+    const int16_t code = kerr_of(status_for_application(st));
+    return st == ST_TIMED_OUT || code == KERR_NOT_LEADER_OR_FOLLOWER ? KERR_LEADER_NOT_AVAILABLE : code;
 }
 
 int16_t kerr_of_read(enum status st) {
@@ -58,7 +74,7 @@ int16_t kerr_of_read(enum status st) {
         return KERR_UNKNOWN_TOPIC_OR_PARTITION; /* D2-20 */
     if (st == ST_TOO_BIG)
         return KERR_UNKNOWN_SERVER_ERROR; /* consumers do not expect MESSAGE_TOO_LARGE (D2-80) */
-    return kerr_of(st);
+    return kerr_of(status_for_application(st));
 }
 
 static const int16_t group_codes[] = {
@@ -110,6 +126,7 @@ static const int16_t offset_codes[] = {
 };
 
 int16_t kerr_of_offsets(enum status st) {
+    st = status_for_application(st);
     return (size_t)st < COUNT_OF(offset_codes) && offset_codes[st] ? offset_codes[st] : kerr_of(st);
 }
 

@@ -7,8 +7,9 @@
 #include "wire/kerr.h"
 
 int16_t kerr_of(enum status st);
-int16_t kerr_of_append(enum status st); /* Produce: a producer retries unless the batch is bad */
-int16_t kerr_of_read(enum status st);   /* Fetch: only codes that a Java consumer knows for a partition */
+int16_t kerr_of_append(enum status st);   /* Produce: a producer retries unless the batch is bad */
+int16_t kerr_of_read(enum status st);     /* Fetch: only codes that a Java consumer knows for a partition */
+int16_t kerr_of_metadata(enum status st); /* a topic in Metadata */
 /* committed offsets: 14 for a retry; 16 if the disk failed (D12-4, D12-13) */
 int16_t kerr_of_offsets(enum status st);
 int16_t kerr_of_group(enum group_outcome outcome);

@@ -11,7 +11,7 @@ TEST(the_statuses_of_an_iggy_server_have_their_codes) {
         {ST_OK, 0, 0},
         {ST_NOT_FOUND, 3, 3},
         {ST_DENIED, 29, 29},
-        {ST_LOGIN_REFUSED, -1, -1},
+        {ST_LOGIN_REFUSED, 6, 6},
         {ST_UNAVAILABLE, 6, 6},
         {ST_NO_MEMORY, 6, 6},
         {ST_TIMED_OUT, 7, 6},
@@ -34,13 +34,25 @@ TEST(the_statuses_of_an_iggy_server_have_their_codes) {
     }
 }
 
+TEST(a_topic_that_cannot_be_looked_up_has_no_leader) { /* D4-18 */
+    CHECK_EQ(kerr_of_metadata(ST_UNAVAILABLE), 5);
+    CHECK_EQ(kerr_of_metadata(ST_TIMED_OUT), 5);
+    CHECK_EQ(kerr_of_metadata(ST_NO_MEMORY), 5);
+    CHECK_EQ(kerr_of_metadata(ST_NOT_FOUND), 3);
+}
+
+TEST(a_refused_password_is_final_only_for_admin_requests) { /* F-4 */
+    CHECK_EQ(kerr_of_metadata(ST_LOGIN_REFUSED), 5);
+    CHECK_EQ(kerr_of(ST_LOGIN_REFUSED), -1);
+}
+
 /* F's last column, D12-4. */
 TEST(what_can_be_tried_again_with_offsets_is_14) {
     static const struct {
         enum status st;
         int16_t code;
     } table[] = {
-        {ST_OK, 0},           {ST_NOT_FOUND, 3},  {ST_DENIED, 29},      {ST_LOGIN_REFUSED, -1},
+        {ST_OK, 0},           {ST_NOT_FOUND, 3},  {ST_DENIED, 29},      {ST_LOGIN_REFUSED, 14},
         {ST_UNAVAILABLE, 14}, {ST_TIMED_OUT, 14}, {ST_CANCELED, 14},    {ST_NO_MEMORY, 14},
         {ST_REFUSED, -1},     {ST_BAD_NAME, 17},  {ST_POLICY, -1},      {ST_TOO_BIG, 12},
         {ST_IO, 16},          {ST_NO_SPACE, 16},  {ST_UNKNOWN_ID, 100}, {ST_INVALID, -1},

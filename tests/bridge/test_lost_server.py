@@ -93,7 +93,7 @@ def test_every_request_is_answered_while_the_server_is_away_and_served_when_it_i
         (lambda: send(conn)["err"], {6, 7}),
         (lambda: fetch(conn, 0)["err"], {6}),
         (lambda: latest(conn)["err"], {6, 7}),
-        (lambda: metadata(conn), {0, 6, 7}),
+        (lambda: metadata(conn), {0, 5}),
         (lambda: conn.rq("CreateTopics", 4, {"topics": [{"name": "other", "n": 1, "rf": 1}], "timeout": 1000})["topics"][0]["err"], {7}),
         (lambda: conn.rq("DeleteTopics", 3, {"names": [TOPIC], "timeout": 1000})["topics"][0]["err"], {7}),
         (lambda: conn.rq("InitProducerId", 1, {})["err"], {0}),

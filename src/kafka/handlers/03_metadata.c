@@ -100,11 +100,6 @@ static int part_rank(const struct backend_topics_part *part) {
                                          : 3;
 }
 
-/* After REQUEST_TIMED_OUT, a Java consumer takes the topic for missing and asks again only after 5 minutes. */
-static int16_t part_error(const struct backend_topics_part *part) {
-    return kerr_of(part->status == ST_TIMED_OUT ? ST_UNAVAILABLE : part->status);
-}
-
 /* A repeated topic is added once (D4-4). False: the request has been closed. */
 static bool parts_add(struct metadata *m) {
     const int32_t count = m->topics.parts_count;
@@ -125,7 +120,7 @@ static bool parts_add(struct metadata *m) {
                 missing_warn(m->request, MISSING_OFFSETS_TOPIC);
             if (part->status)
                 m->out.topics[m->out.topics_count++] = (struct metadata_res_topic){
-                    .error_code = part_error(part),
+                    .error_code = kerr_of_metadata(part->status),
                     .name = part->topic,
                     .topic_id = part->id,
                     .topic_authorized_operations = part->status == ST_DENIED
@@ -147,7 +142,7 @@ static bool client_must_move(const struct metadata *m) {
 
     bool may_be_stuck = m->request->version >= EPOCH_FROM;
     for (int32_t i = 0; i < m->topics.parts_count; i++)
-        may_be_stuck |= part_error(&m->topics.parts[i]) == KERR_NOT_LEADER_OR_FOLLOWER;
+        may_be_stuck |= kerr_of_metadata(m->topics.parts[i].status) == KERR_LEADER_NOT_AVAILABLE;
     return may_be_stuck && request_count_stale(m->request) >= STALE_MAX;
 }
 

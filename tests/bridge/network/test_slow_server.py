@@ -18,7 +18,7 @@ from tests.support.kwire import mktopic, perr
 from tests.support.relay import Relay
 
 PRODUCERS, ROUNDS = 4, 3
-NOT_LEADER = 6
+LEADER_NOT_AVAILABLE = 5
 LONG_PAUSE = 3  # seconds; the pause after a closed or refused connection stays below it
 
 
@@ -115,4 +115,4 @@ def test_a_lookup_that_times_out_makes_clients_ask_for_metadata_again(deploy, tm
 
     with connect(bridge) as conn, bridge.proxy.holding():
         answer = conn.rq("Metadata", 12, {"topics": [{"name": "not-cached"}]}, t=60)
-    assert answer["topics"][0]["err"] == NOT_LEADER
+    assert answer["topics"][0]["err"] == LEADER_NOT_AVAILABLE

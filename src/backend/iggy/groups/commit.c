@@ -23,7 +23,7 @@ void commit_complete(struct backend_commit *call, enum status st) {
     PARTS_FAIL(call, st);
     for (int32_t i = 0; !call->is_copy && i < call->parts_count; i++) {
         st = call->parts[i].status;
-        if (st != ST_REFUSED && st != ST_POLICY && st != ST_LOGIN_REFUSED)
+        if (st != ST_REFUSED && st != ST_POLICY)
             continue;
         log_line_limited(/* D12-4: clients do not try again */
                          LOG_ERROR, "iggy", "a commit was refused for good", LSTR("group", call->group),

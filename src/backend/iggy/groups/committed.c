@@ -40,7 +40,7 @@ static void committed_complete(struct backend_committed *call, enum status st) {
     } else {
         PARTS_FAIL(call, st);
     }
-    if (st == ST_REFUSED || st == ST_LOGIN_REFUSED || st == ST_POLICY)
+    if (st == ST_REFUSED || st == ST_POLICY)
         log_line_limited(LOG_ERROR, "iggy", "the offsets of a group can't be read",
                          LSTR("group", call->group), LTEXT("cause", status_text(st)));
     op_complete(&call->op, ST_OK);

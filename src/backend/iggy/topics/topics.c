@@ -85,7 +85,7 @@ static void topics_on_part(struct op *op) {
     struct topics_part *p = container_of(op, struct topics_part, lookup.op);
     enum status st = op->status;
     const struct topic_metadata *metadata = p->lookup.metadata;
-    if (st == ST_UNAVAILABLE || st == ST_TIMED_OUT)
+    if (st == ST_UNAVAILABLE || st == ST_TIMED_OUT || st == ST_LOGIN_REFUSED)
         metadata = metadata_cached(p->job->loop, p->part->topic, &p->part->id);
     if (!metadata && topics_repeat(p->job, &st, &p->pause, part_on_pause))
         return;
