@@ -131,8 +131,19 @@ class Standin:
         """For a listener with earlier data: producers continue their sequences, as after a restart of Iggy."""
         self._do("keep_producers")
 
-    def forget_producers(self):
+    def forget_producers(self) -> None:
+        """All partitions drop their producers, as after a day without a batch. One with an uncommitted write goes
+        right after that commit. Its next send gets 94, unless it has the sequence 0: then the producer is new."""
         self._do("forget_producers")
+
+    def disk_fault(self, topic, partition, corrupt=False, offsets=range(1 << 63), stream="kafka") -> None:
+        """Until mend_disks(), a read ends before these offsets. If it begins among their messages, a plain poll gets
+        an empty page, and a deferred poll or a fetch gets 58, or with `corrupt` 4011."""
+        place = {"stream": stream, "topic": topic, "partition": partition}
+        self._do("disk_fault", **place, corrupt=corrupt, start=offsets.start, end=offsets.stop)
+
+    def mend_disks(self) -> None:
+        self._do("mend_disks")
 
     def fault(self, kind, what, count=1):
         """Hits the next `count` requests with the name `kind`. what: an error code, which they get without

@@ -14,6 +14,7 @@ DELETE_TOPIC = 134
 SEND, STORE_OFFSET, DELETE_OFFSET = 160, 161, 162
 PING, NODES, BIND, POLL, ROUTE, DEFERRED_POLL, CANCEL, FETCH = 1, 12, 15, 100, 105, 106, 108, 109
 GET_OFFSET, GET_TOPIC = 120, 300
+PRODUCER = 77
 NAMES = wire.ident("kafka") + wire.ident("t")
 
 Route = collections.namedtuple("Route", "incarnation metadata_op view partitions replica")
@@ -47,8 +48,8 @@ def send_body(partition, payload=b"x", sequence=None, broken=None, count=1):
     """sequence: the messages are from an idempotent producer."""
     batch = bytearray(wire.batch([(1, 1, payload, b"")] * count, 1, broken))
     if sequence is not None:
-        struct.pack_into("<B3xQH2xI", batch, 52, 1, 77, 0, sequence)
-        hashed = batch[:40] + batch[48:52] + struct.pack("<BQHI", 1, 77, 0, sequence)
+        struct.pack_into("<B3xQH2xI", batch, 52, 1, PRODUCER, 0, sequence)
+        hashed = batch[:40] + batch[48:52] + struct.pack("<BQHI", 1, PRODUCER, 0, sequence)
         hashed += b"".join(batch[at : at + 8] for at in range(256, len(batch), (len(batch) - 256) // count))
         struct.pack_into("<Q", batch, 40, wire.xxh3(hashed))
     target = NAMES + wire.to_partition(partition) + struct.pack("<I", count)
@@ -137,6 +138,20 @@ class Raw:
 
     def poll(self, partition, offset=0):
         return offsets_in(self.read(POLL, poll_body(partition, offset), context=self.route(partition))[40:])
+
+    def deferred_poll(self, partition, offset=0):
+        """Without a wait."""
+        body = poll_body(partition, offset) + struct.pack("<QIIQ", 0, 1, 1 << 20, 10**6)
+        return offsets_in(self.read(DEFERRED_POLL, body, context=self.route(partition))[40:])
+
+    def stamps(self, partition):
+        """Producer id and first sequence number of each batch."""
+        batches, found = self.read(POLL, poll_body(partition), context=self.route(partition))[40:], []
+        while batches:
+            size, *stamp = struct.unpack_from("<32xQ16xQ4xI", batches)
+            found.append(tuple(stamp))
+            batches = batches[size:]
+        return found
 
     def begin_fetch(self, starts, wait_s=0, count=1000, limits=(1 << 20, 1 << 20), incarnation=None):
         """starts: an offset for each partition. limits: bytes of the request, and of each partition."""

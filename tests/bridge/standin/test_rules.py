@@ -141,8 +141,61 @@ def test_a_partition_keeps_one_reply_and_a_window_of_numbers(nodes):
 def test_an_unknown_producer_must_begin_at_sequence_0(cluster, nodes):
     assert refusal(nodes[1].send, 0, sequence=5) == 94
     assert [nodes[1].send(0, sequence=sequence) for sequence in (0, 1, 1)] == [0, 1, 1]
-    cluster.forget_producers()
+
+
+def test_a_forgotten_producer_gets_94_and_is_new_with_sequence_0(cluster, nodes):
+    for first in (0, 2, 4):
+        assert [nodes[1].send(0, sequence=sequence) for sequence in (0, 1, 0)] == [first, first + 1, first]
+        assert refusal(nodes[1].send, 0, sequence=3) == 92
+        cluster.forget_producers()
+        assert [refusal(nodes[1].send, 0, sequence=sequence) for sequence in (1, 2)] == [94, 94]
+
+    assert nodes[1].stamps(0) == [(raw.PRODUCER, 0), (raw.PRODUCER, 1)] * 3
+    assert nodes[1].poll(0) == list(range(6))
+
+
+def test_a_recreated_topic_holds_no_producer(nodes):
+    nodes[1].send(0, sequence=0, count=2)
+    number = nodes[0].begin(raw.DELETE_TOPIC, raw.NAMES)
+    refusal(nodes[0].end, number)
+    wait_until(lambda: refusal(nodes[0].call, raw.DELETE_TOPIC, raw.NAMES, number=number) == 0, "the deletion")
+    nodes[0].create(1)
+
     assert refusal(nodes[1].send, 0, sequence=2) == 94
+    assert [nodes[1].send(0, sequence=sequence) for sequence in (0, 1)] == [0, 1]
+
+
+def test_94_comes_at_once_and_an_uncommitted_write_counts_as_its_producers_state(cluster, nodes):
+    node, other = nodes[1], Raw(cluster.addresses[1])
+    cluster.hold_commits()
+    assert refusal(other.send, 0, sequence=1) == 94
+
+    first = node.begin_send(0, sequence=0)
+    wait_until(lambda: cluster.counters().uncommitted == 1, "the first write")
+    second = other.begin_send(0, sequence=1)
+    wait_until(lambda: cluster.counters().uncommitted == 2, "the second write")
+
+    cluster.forget_producers()
+    cluster.hold_commits(False)
+    assert (refusal(node.end, first), refusal(other.end, second)) == (0, 0)
+    assert node.stamps(0) == [(raw.PRODUCER, 0), (raw.PRODUCER, 1)]
+    assert refusal(node.send, 0, sequence=2) == 94
+
+
+@pytest.mark.parametrize(("corrupt", "error"), [(False, 58), (True, 4011)])
+def test_only_a_plain_poll_hides_a_fault_of_the_disk(cluster, nodes, corrupt, error):
+    node = nodes[1]
+    for partition in (0, 0, 0, 0, 3):
+        node.send(partition)
+    cluster.disk_fault("t", 0, corrupt, range(2, 3))
+
+    assert (node.poll(0, 2), refusal(node.deferred_poll, 0, 2)) == ([], error)
+    assert node.fetch({0: 2, 3: 0}) == {0: (error, []), 3: (0, [0])}
+    for read in (node.poll, node.deferred_poll):
+        assert [read(0, offset) for offset in (0, 3, 4)] == [[0, 1], [3], []]
+
+    cluster.mend_disks()
+    assert node.poll(0, 2) == node.deferred_poll(0, 2) == [2, 3]
 
 
 def test_a_retry_must_match_both_ends_of_one_of_the_last_five_sends(nodes):

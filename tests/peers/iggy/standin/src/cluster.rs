@@ -3,17 +3,19 @@
 //! A node is named by its place in the list. The primary of a view is the replica `view % nodes`, and
 //! replica r has the place `(r + 1) % nodes`, so a client that takes one for the other fails.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use iggy::prelude::IggyError;
 use iggy_binary_protocol::responses::system::{ClusterMetadataResponse, ClusterNodeResponse};
 use tokio::task::JoinHandle;
 
+use crate::disk::DiskFault;
 use crate::frontier::Frontier;
 use crate::gaps::Gaps;
 use crate::host::Host;
 use crate::isolation::Isolation;
+use crate::producers::Producers;
 
 /// A healthy follower learns of a commit after this time.
 const FOLLOWER_DELAY: Duration = Duration::from_millis(100);
@@ -70,7 +72,8 @@ pub struct Group {
     recent: VecDeque<(Instant, u64)>,
     pub commits: u64,
     pub gaps: Gaps,
-    pub producers: HashSet<u64>,
+    pub producers: Producers,
+    pub disk_fault: Option<DiskFault>,
 }
 
 #[derive(Default)]

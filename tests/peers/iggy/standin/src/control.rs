@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
 use crate::cluster::Health;
+use crate::disk::DiskFault;
 use crate::frontier::Frontier;
 use crate::partition::{end_of, key_of};
 use crate::world::{Fault, World};
@@ -94,7 +95,8 @@ fn change_cluster(world: &World, command: &Command) {
         }
         "cut" => cluster.nodes.iter_mut().for_each(|node| node.cuts += 1),
         "keep_producers" => cluster.has_earlier_producers = true,
-        "forget_producers" => cluster.groups.values_mut().for_each(|group| group.producers.clear()),
+        "forget_producers" => cluster.groups.values_mut().for_each(|group| group.producers.forget()),
+        "mend_disks" => cluster.groups.values_mut().for_each(|group| group.disk_fault = None),
         other => panic!("no command {other}"),
     }
     cluster.fail_over();
@@ -117,6 +119,12 @@ async fn execute(world: &'static World, command: &Command) -> Value {
             let partition = command.partition(world).await;
             let mut cluster = world.cluster.borrow_mut();
             cluster.group(key_of(&partition)).gaps.add(end_of(&partition), command.number("size"));
+        }
+        "disk_fault" => {
+            let key = key_of(&command.partition(world).await);
+            let offsets = command.number("start")..command.number("end");
+            let fault = DiskFault { offsets, is_corrupt: command.flag("corrupt") };
+            world.cluster.borrow_mut().group(key).disk_fault = Some(fault);
         }
         "fault" => {
             let fault = (command.fault(), command.number("count"));

@@ -3,7 +3,8 @@
 //! The listener's offsets have no gaps. They are called stored offsets here; clients get shown offsets.
 
 use bytes::Bytes;
-use iggy_binary_protocol::batch::{BATCH_HEADER_SIZE, BatchHeader};
+
+use crate::batches::with_headers;
 
 /// For each gap, in ascending order: the stored offset that follows it, and its size.
 #[derive(Default, Clone)]
@@ -29,15 +30,6 @@ impl Gaps {
             return batches;
         }
 
-        let mut batches = batches.to_vec();
-        let mut rest = batches.as_mut_slice();
-        while !rest.is_empty() {
-            let mut header = BatchHeader::decode(rest).expect("a batch");
-            header.base_offset = self.shown(header.base_offset);
-            header.batch_checksum = header.checksum_for_blob(&rest[BATCH_HEADER_SIZE..header.total_size()]);
-            header.encode_into(&mut rest[..BATCH_HEADER_SIZE]);
-            rest = &mut rest[header.total_size()..];
-        }
-        batches.into()
+        with_headers(&batches, |header| header.base_offset = self.shown(header.base_offset))
     }
 }

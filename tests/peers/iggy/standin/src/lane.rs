@@ -10,6 +10,7 @@ use iggy_binary_protocol::{Operation, RequestHeader};
 use crate::cluster::Key;
 use crate::dispatch::Call;
 use crate::frame::{Outcome, Reply};
+use crate::world::World;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Plane {
@@ -80,25 +81,43 @@ impl Lane {
 
 /// Runs `write` as a commit, unless the lane refuses the request or has its reply.
 pub async fn commit(call: &Call<'_>, plane: Plane, write: impl Future<Output = Outcome>) -> Outcome {
+    commit_admitted(call, plane, || Ok(write)).await
+}
+
+/// The same for a write that `admit` can refuse at once, after the lane has found it new.
+pub async fn commit_admitted<Write: Future<Output = Outcome>>(
+    call: &Call<'_>,
+    plane: Plane,
+    admit: impl FnOnce() -> Result<Write, IggyError>,
+) -> Outcome {
     let world = call.world;
     let admitted = call.session.lanes.borrow_mut().entry(plane).or_default().admit(plane, call.header);
     match admitted {
-        Ok(None) => world.counters.borrow_mut().uncommitted += 1,
         Ok(Some(_)) => world.counters.borrow_mut().replays += 1,
         Err(IggyError::TransientNotAccepted) => world.counters.borrow_mut().overlaps += 1,
         Err(IggyError::InvalidCommand) => world.count_invalid("one number for two operations".to_owned()),
-        Err(_) => {}
+        Ok(None) | Err(_) => {}
     }
     if let Some(reply) = admitted? {
         return Ok(reply);
     }
+
+    let outcome = match admit() {
+        Ok(write) => run(world, plane, write).await,
+        Err(error) => Err(error.into()),
+    };
+    call.session.lanes.borrow_mut().entry(plane).or_default().finish(plane, &outcome);
+    outcome
+}
+
+async fn run(world: &World, plane: Plane, write: impl Future<Output = Outcome>) -> Outcome {
+    world.counters.borrow_mut().uncommitted += 1;
 
     let (commits, step) = (&world.commits, world.commits.steps.get());
     let held = if plane == Plane::Metadata { &commits.changes_held } else { &commits.held };
     world.until(|| !held.get() || commits.steps.get() > step).await;
     let outcome = commits.run(write).await;
 
-    call.session.lanes.borrow_mut().entry(plane).or_default().finish(plane, &outcome);
     world.counters.borrow_mut().uncommitted -= 1;
     outcome
 }

@@ -5,11 +5,13 @@
 //! One thread runs all tasks. No task holds a borrow of a `RefCell` while it waits.
 
 mod allot;
+mod batches;
 mod cluster;
 mod commits;
 mod control;
 mod decode;
 mod deletions;
+mod disk;
 mod dispatch;
 mod fetch;
 mod frame;
@@ -22,6 +24,7 @@ mod metadata;
 mod node;
 mod partition;
 mod polls;
+mod producers;
 mod reads;
 mod sessions;
 mod tls;

@@ -1,6 +1,7 @@
 //! Reads of one partition.
 
 use bytes::Bytes;
+use iggy::prelude::IggyError;
 use iggy_binary_protocol::codes::POLL_MESSAGES_DEFERRED_CODE;
 use iggy_binary_protocol::requests::consumer_offsets::GetConsumerOffsetRequest;
 use iggy_binary_protocol::requests::messages::{
@@ -12,10 +13,9 @@ use iggy_binary_protocol::responses::messages::poll_messages::{
 };
 use iggy_binary_protocol::{KIND_EXTERNAL_GROUP, RequestHeader, WireEncode, WirePollingStrategy};
 
-use crate::cluster::Key;
+use crate::cluster::{Group, Key};
 use crate::dispatch::Call;
 use crate::frame::{Outcome, Reply};
-use crate::gaps::Gaps;
 use crate::partition::fence;
 use crate::waits::{READ_BYTES_MAX, Wait};
 
@@ -26,14 +26,19 @@ pub struct Polled {
 }
 
 impl Polled {
-    fn new(reply: &Reply, gaps: &Gaps) -> Self {
+    fn new(reply: &Reply, group: &Group) -> Self {
         let mut head: PollMessagesResponseHeader = reply.decode();
-        head.current_offset = gaps.shown(head.current_offset);
-        Self { head, batches: gaps.shown_batches(reply.body.slice(POLL_RESPONSE_HEADER_SIZE..)) }
+        head.current_offset = group.gaps.shown(head.current_offset);
+        let batches = group.gaps.shown_batches(reply.body.slice(POLL_RESPONSE_HEADER_SIZE..));
+        Self { head, batches: group.producers.shown_batches(batches) }
+    }
+
+    fn offsets(&self) -> impl Iterator<Item = u64> {
+        PolledBatchesIterator::new(&self.batches).map(|message| message.expect("a message").offset)
     }
 
     pub fn last_offset(&self) -> Option<u64> {
-        PolledBatchesIterator::new(&self.batches).last().map(|message| message.expect("a message").offset)
+        self.offsets().last()
     }
 
     pub fn clear(&mut self) {
@@ -47,7 +52,7 @@ impl Polled {
 }
 
 /// Reads without a wait. A first message that is larger than `max_bytes` comes alone.
-pub async fn read(
+async fn read_stored(
     call: &Call<'_>,
     key: Key,
     mut poll: PollMessagesRequest,
@@ -66,15 +71,46 @@ pub async fn read(
     let reply = call.session.link.forward(&header, request.to_bytes()).await?;
 
     // The listener lowers an offset to the end, and then returns messages that arrive during the read.
-    let mut polled = Polled::new(&reply, &call.gaps(key));
-    if PolledBatchesIterator::new(&polled.batches)
-        .flatten()
-        .next()
-        .is_some_and(|first| Some(first.offset) < from)
-    {
+    let mut polled = Polled::new(&reply, call.world.cluster.borrow_mut().group(key));
+    if polled.offsets().next().is_some_and(|first| Some(first) < from) {
         polled.clear();
     }
     Ok(polled)
+}
+
+/// The same, up to a fault of the disk. If that hits the first message, the page is empty and has an error
+/// (`PollPlan::execute_with_limit`).
+async fn read_disk(
+    call: &Call<'_>,
+    key: Key,
+    mut poll: PollMessagesRequest,
+    max_bytes: u32,
+) -> Outcome<(Polled, Option<IggyError>)> {
+    let fault = call.world.cluster.borrow_mut().group(key).disk_fault.clone();
+    if let Some(fault) = fault {
+        let look = PollMessagesRequest { auto_commit: false, ..poll.clone() };
+        let mut polled = read_stored(call, key, look, max_bytes).await?;
+        let offsets: Vec<_> = polled.offsets().collect();
+
+        match offsets.iter().position(|offset| fault.offsets.contains(offset)) {
+            Some(0) => {
+                polled.clear();
+                return Ok((polled, Some(fault.error())));
+            }
+            Some(count) => {
+                (poll.strategy, poll.count) = (WirePollingStrategy::offset(offsets[0]), count as u32)
+            }
+            None if !poll.auto_commit => return Ok((polled, None)),
+            None => {}
+        }
+    }
+    Ok((read_stored(call, key, poll, max_bytes).await?, None))
+}
+
+/// Deferred polls and fetches report a fault of the disk (`PollReadResult::checked`). A plain poll cannot.
+pub async fn read(call: &Call<'_>, key: Key, poll: PollMessagesRequest, max_bytes: u32) -> Outcome<Polled> {
+    let (polled, error) = read_disk(call, key, poll, max_bytes).await?;
+    error.map_or(Ok(polled), |error| Err(error.into()))
 }
 
 pub async fn poll(call: &Call<'_>, request: PollMessagesRequest) -> Outcome {
@@ -82,7 +118,7 @@ pub async fn poll(call: &Call<'_>, request: PollMessagesRequest) -> Outcome {
     if request.count == 0 {
         return call.forward().await;
     }
-    call.reply(read(call, key, request, u32::MAX).await?.to_bytes())
+    call.reply(read_disk(call, key, request, u32::MAX).await?.0.to_bytes())
 }
 
 pub async fn deferred_poll(call: &Call<'_>, request: DeferredPollMessagesRequest) -> Outcome {

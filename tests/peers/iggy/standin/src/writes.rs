@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use iggy::prelude::IggyError;
-use iggy_binary_protocol::batch::BatchProducer;
+use iggy_binary_protocol::batch::{BatchHeader, BatchProducer};
+use iggy_binary_protocol::codec::read_u32_le;
 use iggy_binary_protocol::requests::consumer_offsets::{
     DeleteConsumerOffsetRequest, StoreConsumerOffsetRequest,
 };
@@ -10,10 +11,12 @@ use iggy_binary_protocol::requests::messages::SendMessagesHeader;
 use iggy_binary_protocol::responses::messages::SendMessagesResponse;
 use iggy_binary_protocol::{KIND_EXTERNAL_GROUP, WireEncode, WirePartitioning};
 
+use crate::batches::with_headers;
 use crate::cluster::Key;
 use crate::dispatch::Call;
 use crate::frame::Outcome;
 use crate::lane::{self, Plane};
+use crate::producers::Admission;
 
 /// The reply names a place in the partition's log (`ReplyHeader::from_prepare`). It is made higher than the
 /// newest metadata operation, so a client that takes it for one gets 58.
@@ -28,22 +31,34 @@ async fn write(call: &Call<'_>, key: Key, body: Bytes) -> Outcome {
     Ok(reply)
 }
 
-async fn append(call: &Call<'_>, key: Key, producer: Option<BatchProducer>) -> Outcome {
-    // iggy_common, `IggyError::ProducerUnknown`.
-    if let Some(producer) = producer
-        && producer.base_sequence() != 0
-        && !call.world.cluster.borrow().has_earlier_producers
-        && !call.world.cluster.borrow_mut().group(key).producers.contains(&producer.producer_id())
-    {
-        return Err(IggyError::ProducerUnknown.into());
+/// The request's body with another stamp.
+fn stamped(send: &Bytes, stamp: BatchProducer) -> Bytes {
+    let (target, batch) = send.split_at(4 + read_u32_le(send, 0).expect("a decoded send") as usize);
+    if BatchHeader::decode(batch).expect("a decoded batch").producer == Some(stamp) {
+        return send.clone();
     }
+    [target, &with_headers(batch, |header| header.producer = Some(stamp))].concat().into()
+}
 
-    let mut reply = write(call, key, call.bytes.clone()).await?;
+fn admit(call: &Call<'_>, key: Key, stamp: BatchProducer) -> Result<Admission, IggyError> {
+    let mut cluster = call.world.cluster.borrow_mut();
+    let has_earlier = cluster.has_earlier_producers;
+    cluster.group(key).producers.admit(stamp, has_earlier)
+}
+
+async fn append(call: &Call<'_>, key: Key, admission: Option<Admission>) -> Outcome {
+    let mut reply = if let Some(admission) = admission {
+        let _turn = admission.turn.lock().await;
+        let reply = write(call, key, stamped(&call.bytes, admission.stored)).await?;
+        call.world.cluster.borrow_mut().group(key).producers.commit(&admission);
+        reply
+    } else {
+        write(call, key, call.bytes.clone()).await?
+    };
     call.world.commits.appended.notify_waiters();
 
     let mut cluster = call.world.cluster.borrow_mut();
     let mut sent: SendMessagesResponse = reply.decode();
-    cluster.group(key).producers.extend(producer.map(|producer| producer.producer_id()));
     for confirmation in &mut sent.confirmations {
         cluster.record_send(key, confirmation.base_offset);
         confirmation.base_offset = cluster.group(key).gaps.shown(confirmation.base_offset);
@@ -59,7 +74,8 @@ pub async fn send(call: &Call<'_>, target: &SendMessagesHeader, producer: Option
     };
 
     let key = call.enter(&target.stream_id, &target.topic_id, Some(partition)).await?;
-    lane::commit(call, Plane::Partition(key), append(call, key, producer)).await
+    let admit = || Ok(append(call, key, producer.map(|stamp| admit(call, key, stamp)).transpose()?));
+    lane::commit_admitted(call, Plane::Partition(key), admit).await
 }
 
 pub async fn store_offset(call: &Call<'_>, mut request: StoreConsumerOffsetRequest) -> Outcome {
