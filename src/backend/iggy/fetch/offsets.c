@@ -12,17 +12,15 @@
  * A scan that has used half of its time is far behind: it halves the rest of the partition, and goes on there.
  * The greatest time is searched in the whole partition.
  *
- * A scan can get an empty page below the end. Either a crash has left the end above the last message, or Iggy
- * cannot read a batch, and the search fails. As for a Fetch (pages/answers.c), two polls decide that:
- *
- *   STEP_LAST     the offset before the end must have no message
- *   STEP_FIRST    the counted messages must fit between the first one and the empty page
+ * A scan can get an empty page below the end. STEP_FIRST and STEP_LAST are the polls that explain it
+ * (pages/empty_page.h). Unless no message follows, the search fails.
  */
 #include <sys/param.h>
 
 #include "backend/iggy/core/stalls.h"
 #include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/fetch/resets.h"
+#include "backend/iggy/pages/empty_page.h"
 #include "backend/iggy/pages/topic_polls.h"
 #include "base/clock.h"
 #include "base/mem.h"
@@ -44,8 +42,8 @@ enum search_step {
     STEP_ARRIVAL,
     STEP_HALVE,
     STEP_SCAN,
-    STEP_LAST,
-    STEP_FIRST
+    STEP_FIRST,
+    STEP_LAST
 };
 
 struct offsets_call;
@@ -60,11 +58,11 @@ struct offset_search {
     enum search_step step;
     int64_t end;               /* of the partition when the search began */
     int64_t low, high;         /* the offsets that are left to STEP_HALVE */
-    int64_t empty_at;          /* the offset of the empty page that has ended the scan */
     int64_t hurry_ms;          /* monotonic: half of the time is used */
     int64_t offset, time_ms;   /* the result so far; -1: none */
     int64_t message_bytes;     /* to expect after the last page; 0: there was none */
     struct reset_target reset; /* of STEP_RESET */
+    struct empty_page empty;   /* that has ended the scan */
 };
 
 struct offsets_call {
@@ -163,41 +161,63 @@ static void search_on_sample(struct offset_search *s, const struct message_page 
         search_halve(s, next < s->high ? next : s->high, s->high);
 }
 
+static void search_stall(struct offset_search *s, int64_t offset) {
+    stall_note(&s->poll, offset);
+    search_end(s, ST_UNAVAILABLE);
+}
+
+static void search_explain_empty(struct offset_search *s) {
+    const enum empty_verdict verdict = empty_page_explain(&s->empty);
+    assert(verdict != EMPTY_ASK_COUNTERS);
+
+    if (verdict == EMPTY_ASK_FIRST)
+        search_poll(s, STEP_FIRST, IGGY_FROM_FIRST, 0);
+    else if (verdict == EMPTY_ASK_LAST)
+        search_poll(s, STEP_LAST, IGGY_FROM_OFFSET, s->empty.end - 1);
+    else if (verdict == EMPTY_EXPIRED || verdict == EMPTY_FALSE_END)
+        search_end(s, ST_OK);
+    else
+        search_stall(s, s->empty.offset);
+}
+
+/* The counters were loaded for this request. Our listener counts the offsets of a repair's gap as messages. */
+static void search_on_empty(struct offset_search *s, int64_t offset) {
+    struct iggy_cluster *iggy = s->all->loop->bridge->settings.cluster;
+    s->empty = (struct empty_page){.offset = offset,
+                                   .end = s->end,
+                                   .reports_faults = iggy_cluster_is_before_0_9(iggy),
+                                   .counters = search_partition(s)};
+    search_explain_empty(s);
+}
+
+static void search_on_probe(struct offset_search *s, const struct message_page *page) {
+    assert(s->step == STEP_FIRST || s->step == STEP_LAST);
+    struct page_head head;
+    if (s->step == STEP_LAST) {
+        s->empty.last = page->count > 0 ? PROBE_HAS_MESSAGE : PROBE_EMPTY;
+    } else if (page_head(page, &head)) {
+        s->empty.first = PROBE_HAS_MESSAGE;
+        s->empty.start = head.offset;
+    } else {
+        s->empty.first = PROBE_EMPTY;
+    }
+    search_explain_empty(s);
+}
+
 static void search_on_scan(struct offset_search *s, const struct message_page *page, int64_t from) {
     int64_t next;
     if (search_page(s, page->messages, &next) || MAX(next, from) >= s->end) {
         search_end(s, ST_OK);
     } else if (next <= from && s->end > 1 && page_end(page) < s->end) {
         search_end(s, ST_UNAVAILABLE); /* a late copy does not prove that there is no such record */
-    } else if (next <= from && iggy_cluster_is_before_0_9(s->all->loop->bridge->settings.cluster)) {
-        search_end(s, ST_OK); /* our listener reports corruption, and counts the offsets of a repair's gap */
     } else if (next <= from) {
-        s->empty_at = from;
-        search_poll(s, STEP_LAST, IGGY_FROM_OFFSET, s->end - 1);
+        search_on_empty(s, from);
     } else if (s->call->kind == OFFSET_BY_TIME && loop_now_ms(s->all->loop->loop) >= s->hurry_ms) {
         s->hurry_ms = INT64_MAX;
         search_halve(s, next, s->end);
     } else {
         search_poll(s, STEP_SCAN, IGGY_FROM_OFFSET, next);
     }
-}
-
-static void search_stall(struct offset_search *s, int64_t offset) {
-    stall_note(&s->poll, offset);
-    search_end(s, ST_UNAVAILABLE);
-}
-
-static void search_explain_empty(struct offset_search *s, const struct message_page *page) {
-    assert(s->step == STEP_LAST || s->step == STEP_FIRST);
-    struct page_head head;
-    const int64_t start = page_head(page, &head) ? head.offset : s->empty_at;
-
-    if (s->step == STEP_LAST && page->count == 0)
-        search_poll(s, STEP_FIRST, IGGY_FROM_FIRST, 0);
-    else if (s->step == STEP_FIRST && metadata_fits_between(search_partition(s), start, s->empty_at))
-        search_end(s, ST_OK);
-    else
-        search_stall(s, s->empty_at);
 }
 
 /*
@@ -213,14 +233,21 @@ static bool search_hides_end(const struct offset_search *s, int64_t end) {
            end < ends_get(b->ends, s->metadata, s->call->partition).highest;
 }
 
-/* Without a first message, the start is the end. But Iggy also answers a read that has failed with none. */
+/* The poll for the first message has returned none, and this end. */
+static bool search_finds_all_expired(const struct offset_search *s, int64_t end) {
+    const struct empty_page evidence = {
+        .offset = end - 1, .end = end, .first = PROBE_EMPTY, .counters = search_partition(s)};
+    return end == 0 || empty_page_explain(&evidence) == EMPTY_EXPIRED;
+}
+
+/* Without a first message, the start is the end. */
 static void search_on_edge(struct offset_search *s, const struct message_page *page, int64_t end) {
     struct page_head head;
     if (s->call->kind == OFFSET_EPOCH_END || s->call->kind == OFFSET_LATEST) {
         s->offset = search_hides_end(s, end) ? INT64_MAX : end;
     } else if (page_head(page, &head)) {
         s->offset = head.offset;
-    } else if (page_end(page) == 0 || metadata_has_expired(search_partition(s), page_end(page))) {
+    } else if (search_finds_all_expired(s, page_end(page))) {
         s->offset = page_end(page);
     } else {
         search_stall(s, 0);
@@ -262,7 +289,7 @@ static void search_on_page(struct op *op) {
     else if (s->step == STEP_SCAN)
         search_on_scan(s, &page, from);
     else
-        search_explain_empty(s, &page);
+        search_on_probe(s, &page);
 }
 
 static void search_start(struct offset_search *s) {

@@ -154,6 +154,19 @@ TEST(a_read_that_fails_without_an_error_does_not_move_the_start) {
     rig_close(&rig);
 }
 
+TEST(a_search_finds_nothing_after_the_only_record_has_expired) {
+    for (size_t v = 0; v < COUNT_OF(versions); v++) {
+        open_with(versions[v]);
+        write_at(T0_MS, (struct fake_messages){.count = 1});
+        check_found(find(OFFSET_BY_TIME, T0_MS), 0, T0_MS);
+
+        fake_trim(&rig.server, "t", 0, 1);
+        check_found(find(OFFSET_MAX_TIME, 0), -1, -1);
+        check_found(find(OFFSET_BY_TIME, T0_MS), -1, -1);
+        rig_close(&rig);
+    }
+}
+
 TEST(the_greatest_time_finds_the_first_record_that_has_it) { /* D3-2 */
     for (size_t v = 0; v < COUNT_OF(versions); v++) {
         open_with(versions[v]);

@@ -3,9 +3,7 @@
  *
  *   no section, and the end is not known      ASK_END    a poll shows it
  *   the first message is after the offset     ASK_START  a poll shows whether this is a gap, or the start
- *   no message, though the offset is no end   ASK_START
- *   no first message, though the end is > 1   ASK_COUNT  the metadata show whether all have expired
- *   a first message, but none at the offset   ASK_LAST, then ASK_COUNT: a read has failed, or the end is false
+ *   no message, though the offset is no end   ASK_START, then ASK_LAST and ASK_COUNT as empty_page.h demands
  */
 #include <sys/param.h>
 
@@ -99,46 +97,66 @@ static void part_on_end(struct request_part *p, const struct message_page *page)
         p->question = ASK_START;
 }
 
+/* Takes the offset of the part as the end, once the same has been reported for long enough (D2-25). */
+static void part_on_false_end(struct request_part *p, const struct partition_metadata *counters) {
+    const struct end_report missing = {END_MISSING, p->read->place.now_us, clock_us(),
+                                       .end = metadata_end(counters), .first = p->offset};
+    if (p->read->place.end == p->end)
+        p->end = ends_report(p->request->loop->bridge->ends, p->request->metadata, p->partition, &missing);
+    if (p->end != p->offset)
+        part_stall(p);
+}
+
+/* The part has no messages, and ASK_START is answered. counters: the answer to ASK_COUNT, or NULL. */
+static void part_explain_empty(struct request_part *p, const struct partition_metadata *counters) {
+    const struct page_request *r = p->request;
+    const struct empty_page evidence = {.offset = p->offset,
+                                        .end = p->shown_end,
+                                        .may_lag = page_source(r->loop->bridge, r->metadata) == END_COPY,
+                                        .first = p->start >= 0 ? PROBE_HAS_MESSAGE : PROBE_EMPTY,
+                                        .last = p->last,
+                                        .start = p->start,
+                                        .counters = counters};
+    const enum empty_verdict verdict = empty_page_explain(&evidence);
+    assert(verdict != EMPTY_ASK_FIRST);
+
+    if (verdict == EMPTY_ASK_LAST)
+        p->question = ASK_LAST;
+    else if (verdict == EMPTY_ASK_COUNTERS)
+        p->question = ASK_COUNT;
+    else if (verdict == EMPTY_FALSE_END && counters)
+        part_on_false_end(p, counters);
+    else if ((verdict == EMPTY_BELOW_START || verdict == EMPTY_EXPIRED) && !request_ignores_start(r))
+        p->status = ST_OUT_OF_RANGE;
+    else if (verdict == EMPTY_EXPIRED)
+        p->has_expired = true;
+    else
+        part_stall(p);
+}
+
 /* page: the first message of the partition (D2-23 to D2-25). */
 static void part_on_start(struct request_part *p, const struct message_page *page) {
     struct page_head head;
-    bool was_ahead = p->is_ahead, has_messages = p->page.count > 0;
+    bool was_ahead = p->is_ahead;
     (void)part_take_end(p, page);
     p->is_exact |= p->is_ahead && p->poll.wants_end && p->poll.has_all_copies;
     if (was_ahead)
         return;
 
     p->is_ahead = false;
-    bool has_start = page_head(page, &head);
-    p->start = has_start ? head.offset : -1;
-    if (!has_start && !has_messages)
-        p->question = ASK_COUNT;
-    else if (has_start && p->offset < head.offset && !request_ignores_start(p->request))
-        p->status = ST_OUT_OF_RANGE;
-    else if (!has_messages && p->offset > p->start && p->offset < p->shown_end)
-        p->question = ASK_LAST;
-    else if (!has_start || !has_messages)
+    p->start = page_head(page, &head) ? head.offset : -1;
+    if (p->page.count == 0)
+        part_explain_empty(p, NULL);
+    else if (p->start < 0)
         part_stall(p);
+    else if (p->offset < p->start && !request_ignores_start(p->request))
+        p->status = ST_OUT_OF_RANGE;
 }
 
 /* page: from the last offset before the end. */
 static void part_on_last(struct request_part *p, const struct message_page *page) {
-    const struct page_request *r = p->request;
-    if (page->count == 0 && page_source(r->loop->bridge, r->metadata) != END_COPY)
-        p->question = ASK_COUNT;
-    else
-        part_stall(p);
-}
-
-/* After a crash, Iggy can restore an end without its last messages. Then the counters lack them, too. */
-static void part_on_missing(struct request_part *p, const struct topic_metadata *m) {
-    const struct partition_metadata *seen = &m->partitions[p->partition];
-    const struct end_report missing = {END_MISSING, p->read->place.now_us, clock_us(),
-                                       .end = metadata_end(seen), .first = p->offset};
-    if (metadata_fits_between(seen, p->start, p->offset) && p->read->place.end == p->end)
-        p->end = ends_report(p->request->loop->bridge->ends, p->request->metadata, p->partition, &missing);
-    if (p->end != p->offset)
-        part_stall(p);
+    p->last = page->count > 0 ? PROBE_HAS_MESSAGE : PROBE_EMPTY;
+    part_explain_empty(p, NULL);
 }
 
 static void part_on_poll(struct op *op) {
@@ -174,15 +192,10 @@ static void request_on_counts(struct op *op) {
 
         if (op->status)
             p->status = op->status;
-        else if ((uint32_t)p->partition < m->partitions_count && p->start >= 0)
-            part_on_missing(p, m);
-        else if ((uint32_t)p->partition >= m->partitions_count ||
-                 !metadata_has_expired(&m->partitions[p->partition], p->offset + 1))
-            part_stall(p);
-        else if (!request_ignores_start(r))
-            p->status = ST_OUT_OF_RANGE;
+        else if ((uint32_t)p->partition < m->partitions_count)
+            part_explain_empty(p, &m->partitions[p->partition]);
         else
-            p->has_expired = true;
+            part_stall(p);
     }
 
     metadata_unref(r->lookup.metadata);

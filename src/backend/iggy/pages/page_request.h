@@ -8,6 +8,7 @@
 #define BACKEND_IGGY_PAGES_PAGE_REQUEST_H
 
 #include "backend/iggy/core/abilities.h"
+#include "backend/iggy/pages/empty_page.h"
 #include "backend/iggy/pages/page_cache.h"
 #include "backend/iggy/pages/topic_polls.h"
 
@@ -64,6 +65,7 @@ struct request_part {
 
     bool settled; /* status is final, or the server has answered */
     enum read_question question;
+    enum probe_result last; /* of ASK_LAST */
     struct message_page page;
     struct frame *frame; /* owned: of a page that was polled */
     struct poll_request poll;
