@@ -83,7 +83,29 @@ static int64_t latest_after_fetch(uint64_t connection, int64_t offset, enum stat
     return latest_of(connection);
 }
 
-TEST(only_the_reset_behind_a_possible_gap_finds_the_first_record) { /* D2-54 */
+TEST(the_end_is_true_after_retention_has_overtaken_a_consumer) { /* D2-79, D3-1 */
+    const char *const keys[] = {"retention.ms", "retention.bytes"};
+    for (size_t v = 0; v < COUNT_OF(versions); v++) {
+        for (size_t k = 0; k < COUNT_OF(keys); k++) {
+            open_with_gap(versions[v], 1, keys[k], "5000000");
+            fake_trim(&rig.server, "t", 0, START + 1);
+            CHECK_EQ(latest_after_fetch(1, 900, ST_OUT_OF_RANGE), START + 2);
+            CHECK_EQ(latest_after_fetch(1, START, ST_OUT_OF_RANGE), START + 2);
+            rig_close(&rig);
+        }
+    }
+}
+
+TEST(the_end_is_true_again_when_retention_passes_the_gap_during_a_reset) { /* D2-79, D3-1 */
+    open_with_gap(IGGY_0_11, 1, "retention.ms", "5000000");
+    CHECK_EQ(latest_after_fetch(1, 900, ST_OUT_OF_RANGE), START);
+
+    fake_trim(&rig.server, "t", 0, START + 1);
+    CHECK_EQ(latest_of(1), START + 2);
+    rig_close(&rig);
+}
+
+TEST(only_the_reset_behind_the_gap_of_a_crash_finds_the_first_record) { /* D2-54 */
     for (size_t v = 0; v < COUNT_OF(versions); v++) {
         open_with_gap(versions[v], 1, "retention.ms", "5000000");
         CHECK_EQ(latest_after_fetch(1, 900, ST_OUT_OF_RANGE), START);

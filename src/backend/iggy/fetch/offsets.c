@@ -260,7 +260,8 @@ static void search_on_edge(struct offset_search *s, const struct message_page *p
 static void search_on_reset(struct offset_search *s, const struct message_page *page, int64_t end) {
     struct page_head head;
     const bool has_head = page_head(page, &head);
-    s->offset = MIN(has_head ? head.offset : end, s->reset.offset_max);
+    const bool has_start_moved = has_head && s->reset.since_us == 0 && head.offset != s->reset.offset_max;
+    s->offset = has_start_moved ? end : MIN(has_head ? head.offset : end, s->reset.offset_max);
     search_end(s, has_head || page_end(page) >= end ? ST_OK : ST_UNAVAILABLE);
 }
 

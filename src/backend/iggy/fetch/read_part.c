@@ -66,7 +66,10 @@ static bool part_may_be_in_gap(const struct read_part *p, int64_t start) {
            (!iggy_cluster_is_before_0_9(iggy) || start == START_AFTER_CRASH);
 }
 
-/* The consumer may have missed nothing, so its reset to the end must not skip the stored records (D2-54). */
+/*
+ * Behind the gap of a crash, the consumer has missed nothing, so its reset to the end must not skip the
+ * stored records (D2-54). Any other start counts as the work of retention, and leaves the end true.
+ */
 static void part_note_reset(const struct read_part *p) {
     const struct reading *r = p->topic->reading;
     if (p->call->offset < 0 || p->start <= p->call->offset || !part_may_be_in_gap(p, p->start))
@@ -78,7 +81,7 @@ static void part_note_reset(const struct read_part *p) {
 
     /* The console and the metrics have no connection, and need the true end. */
     if (r->loop->bridge->settings.below_start == BELOW_START_AUTO && r->call->connection != 0 &&
-        !p->call->is_fenced)
+        !p->call->is_fenced && p->start == START_AFTER_CRASH)
         resets_add_start(r->loop->fetch, p->position_key, p->start);
 }
 

@@ -1,6 +1,6 @@
 /*
- * Where a consumer continues after Iggy has reused the offsets below its position (D2-54), or may have
- * skipped those between its position and the first record (D2-79).
+ * Where a consumer continues after Iggy has reused the offsets below its position (D2-54), or a crash
+ * has skipped those between its position and the first record (D2-79).
  *
  * Only the next write proves the reuse, so OFFSET_OUT_OF_RANGE comes after that write, and a reset to the end
  * of the log would skip it. So until the connection fetches another offset, its ListOffsets for the end gets
@@ -17,7 +17,7 @@
 
 /* The new records begin with the first message that Iggy has appended after since_us, or at offset_max. */
 struct reset_target {
-    uint64_t since_us; /* by the server's clock */
+    uint64_t since_us; /* by the server's clock; 0: valid only while the partition begins at offset_max */
     int64_t offset_max;
 };
 
