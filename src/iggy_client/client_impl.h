@@ -45,7 +45,7 @@ struct iggy_cluster {
     int32_t unusable_count;                                             /* nodes of the last list */
     char server_versions[ROUTING_NODES_MAX][IGGY_SERVER_VERSION_BYTES]; /* of each node's last login */
     _Atomic int64_t troubled_ms, round_trip_us;
-    _Atomic bool is_before_0_9;
+    _Atomic bool is_own_listener;
     struct known_host hosts[ROUTING_NODES_MAX];
     char addresses[];
 };

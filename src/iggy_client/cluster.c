@@ -1,4 +1,3 @@
-#include <fnmatch.h>
 #include <stdio.h>
 
 #include "base/address.h"
@@ -7,6 +6,7 @@
 #include "base/mem.h"
 #include "base/random.h"
 #include "iggy/codec.h"
+#include "iggy/own_listener.h"
 #include "iggy_client/client_impl.h"
 
 #define NODES_BYTES_MAX ((size_t)64 * 1024) /* of a decoded list */
@@ -67,8 +67,8 @@ uint32_t iggy_cluster_version(struct iggy_cluster *c) {
     return version;
 }
 
-bool iggy_cluster_is_before_0_9(struct iggy_cluster *c) {
-    return atomic_load(&c->is_before_0_9);
+bool iggy_cluster_is_own_listener(struct iggy_cluster *c) {
+    return atomic_load(&c->is_own_listener);
 }
 
 int64_t iggy_cluster_round_trip_us(struct iggy_cluster *c) {
@@ -165,7 +165,7 @@ void cluster_take_server_version(struct iggy_cluster *c, int32_t node, const cha
         is_first &= !c->server_versions[i][0];
     }
     snprintf(c->server_versions[node], sizeof c->server_versions[node], "%s", version);
-    atomic_store(&c->is_before_0_9, fnmatch("0.[0-8].*", version, 0) == 0);
+    atomic_store(&c->is_own_listener, own_listener_has_version(version));
     cluster_unlock(c);
 
     if (is_new)

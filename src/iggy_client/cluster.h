@@ -28,11 +28,8 @@ const char *iggy_cluster_addresses(const struct iggy_cluster *c);
 /* The protocol version of the newest connection, on which layouts depend; 0: there was none. */
 uint32_t iggy_cluster_version(struct iggy_cluster *c);
 
-/*
- * Whether the last login has named a release below 0.9 as the server's. Our own Iggy listener does, because
- * it names the release of this program. False for a version that cannot be parsed. Takes no lock.
- */
-bool iggy_cluster_is_before_0_9(struct iggy_cluster *c);
+/* Whether the last login has reached this program's own Iggy listener, of any release. Takes no lock. */
+bool iggy_cluster_is_own_listener(struct iggy_cluster *c);
 
 /* Including nodes that are down; 1 for a single server. */
 int32_t iggy_cluster_nodes_count(struct iggy_cluster *c);

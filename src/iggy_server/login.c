@@ -7,6 +7,7 @@
 #include "access/access.h"
 #include "base/logging.h"
 #include "iggy/codec.h"
+#include "iggy/own_listener.h"
 #include "iggy_server/client.h"
 #include "net/loop.h"
 
@@ -47,7 +48,7 @@ static void login_done(struct command *cmd, struct client_session *session) {
                    &(struct iggy_login_res){.user_id = session->user_id,
                                             .session = session->number,
                                             .protocol = cmd->version < IGGY_0_12_0 ? IGGY_0_11 : cmd->version,
-                                            .server_version = STR(KGW_VERSION)});
+                                            .server_version = STR(KGW_VERSION OWN_LISTENER_MARK)});
 }
 
 static uint8_t eviction_reason(uint32_t code) {

@@ -6,6 +6,7 @@
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "base/clock.h"
 #include "base/logging.h"
+#include "iggy/own_listener.h"
 #include "net/loop.h"
 #include "testing/test.h"
 
@@ -95,16 +96,19 @@ TEST(no_stall_of_a_search_with_short_pages_and_a_false_end) {
 }
 
 TEST(no_stall_of_a_search_at_the_gap_of_a_repair_behind_our_listener) {
-    open_with(IGGY_0_11);
-    fake_lock(&rig.server);
-    rig.server.release = "0.6.0";
-    fake_unlock(&rig.server);
-    fake_set_end(&rig.server, "t", 0, COUNT + 5);
-    rig_restart(&rig, IGGY_0_11);
+    static const char *const releases[] = {"0.6.0", "0.9.0" OWN_LISTENER_MARK, "1.0.0" OWN_LISTENER_MARK};
+    for (size_t i = 0; i < COUNT_OF(releases); i++) {
+        open_with(IGGY_0_11);
+        fake_lock(&rig.server);
+        rig.server.release = releases[i];
+        fake_unlock(&rig.server);
+        fake_set_end(&rig.server, "t", 0, COUNT + 5);
+        rig_restart(&rig, IGGY_0_11);
 
-    check_search(OFFSET_BY_TIME, COUNT, ST_OK, -1);
-    check_search(OFFSET_MAX_TIME, 0, ST_OK, COUNT - 1);
-    rig_close(&rig);
+        check_search(OFFSET_BY_TIME, COUNT, ST_OK, -1);
+        check_search(OFFSET_MAX_TIME, 0, ST_OK, COUNT - 1);
+        rig_close(&rig);
+    }
 }
 
 TEST(a_search_that_stalls_at_a_corrupt_batch_fails) {

@@ -1,6 +1,8 @@
 """A kill of a single node of Iggy 0.9.0 or 0.10 harms no record and no commit of clients with default settings."""
 
 import contextlib
+import functools
+import re
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
@@ -12,6 +14,7 @@ from tests.support import kwire
 from tests.support.application import RETRIED, read_log
 from tests.support.asks import EARLIEST, LATEST, connect, done, offset_at, write
 from tests.support.deployment import deployment
+from tests.support.faults import HEADER, Faults, Link, name_release
 from tests.support.losses import FIRST
 from tests.support.metrics import metrics
 from tests.support.wait import wait_until
@@ -227,10 +230,28 @@ def test_a_stopped_group_skips_nothing_when_retention_has_reached_the_gap(site, 
         assert any(one.lines("gets OFFSET_OUT_OF_RANGE") for one in bridge.brokers)
 
 
-@pytest.mark.parametrize("retention", RETENTIONS)
-def test_our_own_listener_skips_no_offsets_so_the_result_is_kafkas(deploy, retention):
-    """The gateway recognizes the listener by a version below 0.9. From our release 0.9.0 on, it needs another sign."""
-    bridge = deploy("0.11")
+class Renumbered(Faults):
+    """The listener's logins name another release, as a later build would. The rest of their text stays."""
+
+    def __init__(self, upstream, release):
+        self.release = release.encode()
+        super().__init__(upstream)
+
+    def _link(self, number, client, server):
+        return RenumberedLink(self, number, client, server)
+
+
+class RenumberedLink(Link):
+    def on_reply(self, frame, plan, draws):
+        name_release(frame, re.sub(rb"^[\d.]+", self.faults.release, frame[HEADER + 21 : HEADER + 121]))
+        return super().on_reply(frame, plan, draws)
+
+
+@pytest.mark.parametrize(("retention", "release"), [("forever", None), ("week", "0.9.0"), ("forever", "1.0.0")])
+def test_our_own_listener_skips_no_offsets_so_the_result_is_kafkas(deploy, retention, release):
+    """The gateway recognizes the listener whatever its release is (D2-90)."""
+    bridge = deploy("0.11", between=release and functools.partial(Renumbered, release=release))
+    assert f'version="{release or ""}' in bridge.gateway.wait_for_line("the Iggy server's version")
     with connect(bridge.server) as conn:
         assert kwire.mktopic(conn, TOPIC, 1, RETENTIONS[retention]) == 0
         write(conn, TOPIC, [b"x"] * 30)

@@ -185,7 +185,7 @@ static void search_on_empty(struct offset_search *s, int64_t offset) {
     struct iggy_cluster *iggy = s->all->loop->bridge->settings.cluster;
     s->empty = (struct empty_page){.offset = offset,
                                    .end = s->end,
-                                   .reports_faults = iggy_cluster_is_before_0_9(iggy),
+                                   .reports_faults = iggy_cluster_is_own_listener(iggy),
                                    .counters = search_partition(s)};
     search_explain_empty(s);
 }

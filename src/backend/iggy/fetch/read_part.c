@@ -58,12 +58,12 @@ static void part_report_gap(const struct read_part *p) {
 
 /*
  * Whether a crash may have skipped the offsets before the first record (D2-79). Iggy skips offsets from 0.9.0
- * on, and our own listener never does. A start exactly behind Iggy's first reservation outweighs the version.
+ * on, and our own listener never does. A start exactly behind Iggy's first reservation outweighs that.
  */
 static bool part_may_be_in_gap(const struct read_part *p, int64_t start) {
     struct iggy_cluster *iggy = p->topic->reading->loop->bridge->settings.cluster;
     return p->topic->metadata->facts.may_skip_offsets &&
-           (!iggy_cluster_is_before_0_9(iggy) || start == START_AFTER_CRASH);
+           (!iggy_cluster_is_own_listener(iggy) || start == START_AFTER_CRASH);
 }
 
 /*
