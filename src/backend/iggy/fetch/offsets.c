@@ -3,14 +3,13 @@
  *
  *   iggy_offsets_op -> for each part: topic_look_up -> search_on_metadata -> search_on_page .. -> search_end
  *
- * Iggy finds a message only by the time when it has received it. The time of a record can be earlier or later:
+ * A search by time has three kinds of poll, and time_seek.h chooses their offsets:
  *
- *   STEP_ARRIVAL  finds the first message that was received at the wanted time
- *   STEP_HALVE    a binary search before it, by the times of the records in small pages
- *   STEP_SCAN     compares each record, from a margin before that place on, because times are not quite sorted
+ *   STEP_ARRIVAL  finds the first message that Iggy has received at the wanted time
+ *   STEP_SAMPLE   reads the times of a few records
+ *   STEP_SCAN     compares each record of a page
  *
- * A scan that has used half of its time is far behind: it halves the rest of the partition, and goes on there.
- * The greatest time is searched in the whole partition.
+ * The search for the greatest time scans the whole partition.
  *
  * A scan can get an empty page below the end. STEP_FIRST and STEP_LAST are the polls that explain it
  * (pages/empty_page.h). Unless no message follows, the search fails.
@@ -20,6 +19,7 @@
 #include "backend/iggy/core/stalls.h"
 #include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/fetch/resets.h"
+#include "backend/iggy/fetch/time_seek.h"
 #include "backend/iggy/pages/empty_page.h"
 #include "backend/iggy/pages/topic_polls.h"
 #include "base/clock.h"
@@ -36,11 +36,14 @@
 #define SEEK_MARGIN_BYTES  ((int64_t)8 << 20)
 #define SEEK_MARGINS_BYTES ((int64_t)64 << 20)
 
+/* In a topic up to this size, a scan continues to its result. */
+#define SCANNED_TOPIC_BYTES_MAX ((uint64_t)64 << 20)
+
 enum search_step {
     STEP_EDGE,  /* the start or the end */
     STEP_RESET, /* in place of the end: where the new records begin (resets.h) */
     STEP_ARRIVAL,
-    STEP_HALVE,
+    STEP_SAMPLE,
     STEP_SCAN,
     STEP_FIRST,
     STEP_LAST
@@ -57,11 +60,11 @@ struct offset_search {
     struct poll_request poll;
     enum search_step step;
     int64_t end;               /* of the partition when the search began */
-    int64_t low, high;         /* the offsets that are left to STEP_HALVE */
     int64_t hurry_ms;          /* monotonic: half of the time is used */
     int64_t offset, time_ms;   /* the result so far; -1: none */
     int64_t message_bytes;     /* to expect after the last page; 0: there was none */
     struct reset_target reset; /* of STEP_RESET */
+    struct time_seek by_time;  /* from STEP_ARRIVAL on */
     struct empty_page empty;   /* that has ended the scan */
 };
 
@@ -93,12 +96,8 @@ static void search_end(struct offset_search *s, enum status st) {
     offsets_advance(s->all);
 }
 
-/* Returns true if m is the message that was searched for. Messages that can't be Kafka records have no time. */
-static bool search_take(struct offset_search *s, struct message_map *map, const struct iggy_batch *b,
-                        const struct iggy_message *m, int64_t offset) {
-    int64_t ms = -1;
-    if (message_map_time(map, b, m, &ms))
-        return false;
+/* Returns true if this record is the one that was searched for. */
+static bool search_take(struct offset_search *s, int64_t offset, int64_t ms) {
     if (s->call->kind == OFFSET_MAX_TIME ? s->offset >= 0 && ms <= s->time_ms : ms < s->call->timestamp_ms)
         return false;
     s->offset = offset;
@@ -106,20 +105,28 @@ static bool search_take(struct offset_search *s, struct message_map *map, const 
     return s->call->kind != OFFSET_MAX_TIME;
 }
 
-/* Searches one page. next_out: the offset after the last message that was read. */
-static bool search_page(struct offset_search *s, struct bytes messages, int64_t *next_out) {
+/* Searches one page, up to its first match. Messages that can't be Kafka records have no time. */
+static struct time_page search_page(struct offset_search *s, struct bytes messages) {
+    struct time_page seen = {.match = -1, .greatest_ms = INT64_MIN};
     struct message_map map = {0};
     struct page_iter i = {.left = messages};
     struct iggy_message m;
     uint64_t offset;
-    bool found = false;
-    *next_out = 0;
-    while (!found && page_next(&i, &m, &offset) == ST_OK && offset < INT64_MAX) {
-        *next_out = (int64_t)offset + 1;
-        found = search_take(s, &map, &i.batch, &m, (int64_t)offset);
+
+    while (seen.match < 0 && page_next(&i, &m, &offset) == ST_OK && offset < INT64_MAX) {
+        int64_t ms = -1;
+        seen.next = (int64_t)offset + 1;
+        seen.count++;
+        if (message_map_time(&map, &i.batch, &m, &ms))
+            continue;
+
+        seen.greatest_ms = MAX(seen.greatest_ms, ms);
+        if (search_take(s, (int64_t)offset, ms))
+            seen.match = (int64_t)offset;
     }
+
     message_map_release(&map);
-    return found;
+    return seen;
 }
 
 static void search_on_page(struct op *op);
@@ -129,7 +136,7 @@ static const struct partition_metadata *search_partition(const struct offset_sea
 }
 
 static void search_poll(struct offset_search *s, enum search_step step, uint8_t strategy, int64_t value) {
-    const int64_t bytes = step == STEP_SCAN ? PAGE_BYTES : step == STEP_HALVE ? SAMPLE_BYTES : 0;
+    const int64_t bytes = step == STEP_SCAN ? PAGE_BYTES : step == STEP_SAMPLE ? SAMPLE_BYTES : 0;
     const int64_t count_max = MIN(bytes / MAX(s->message_bytes, 1) + 1, PAGE_MESSAGES_MAX);
     s->poll.body.count = poll_count(search_partition(s), bytes, (uint32_t)count_max);
 
@@ -139,26 +146,40 @@ static void search_poll(struct offset_search *s, enum search_step step, uint8_t 
     poll_start(&s->poll, s->all->loop, s->metadata, (uint32_t)s->call->partition, search_on_page);
 }
 
-/* Continues the binary search between these offsets, or begins the scan. */
-static void search_halve(struct offset_search *s, int64_t low, int64_t high) {
-    int64_t bytes = SEEK_MARGINS_BYTES / s->all->call->parts_count;
-    bytes = bytes < SAMPLE_BYTES ? SAMPLE_BYTES : bytes < SEEK_MARGIN_BYTES ? bytes : SEEK_MARGIN_BYTES;
-    int64_t margin = poll_count(search_partition(s), bytes, UINT32_MAX);
-
-    s->low = low;
-    s->high = high;
-    if (high > margin && high - low > margin / 8)
-        search_poll(s, STEP_HALVE, IGGY_FROM_OFFSET, low + (high - low) / 2);
-    else
-        search_poll(s, STEP_SCAN, IGGY_FROM_OFFSET, low > margin ? low - margin : 0);
+static void search_poll_by_time(struct offset_search *s) {
+    search_poll(s, s->by_time.is_sample ? STEP_SAMPLE : STEP_SCAN, IGGY_FROM_OFFSET, s->by_time.from);
 }
 
-static void search_on_sample(struct offset_search *s, const struct message_page *page, int64_t from) {
-    int64_t next;
-    if (search_page(s, page->messages, &next) || next <= from)
-        search_halve(s, s->low, from);
+static bool topic_is_small(const struct topic_metadata *m) {
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < m->partitions_count && bytes <= SCANNED_TOPIC_BYTES_MAX; i++)
+        bytes += MIN(m->partitions[i].size_bytes, SCANNED_TOPIC_BYTES_MAX + 1);
+    return bytes <= SCANNED_TOPIC_BYTES_MAX;
+}
+
+static void search_on_arrival(struct offset_search *s, const struct message_page *page) {
+    const struct partition_metadata *partition = search_partition(s);
+    const int64_t share_bytes = SEEK_MARGINS_BYTES / s->all->call->parts_count;
+    const int64_t margin_bytes = MAX(MIN(share_bytes, SEEK_MARGIN_BYTES), SAMPLE_BYTES);
+
+    struct page_head head;
+    const struct time_plan plan = {.arrival = page_head(page, &head) ? head.offset : s->end,
+                                   .end = s->end,
+                                   .messages_count = (int64_t)MIN(partition->messages_count, INT64_MAX),
+                                   .margin = poll_count(partition, margin_bytes, UINT32_MAX),
+                                   .stride_min =
+                                       poll_count(partition, MAX(margin_bytes, PAGE_BYTES), UINT32_MAX),
+                                   .scans_all = topic_is_small(s->metadata)};
+    time_seek_init(&s->by_time, &plan);
+    search_poll_by_time(s);
+}
+
+static void search_step_by_time(struct offset_search *s, struct time_page seen) {
+    assert(s->call->kind == OFFSET_BY_TIME);
+    if (time_seek_step(&s->by_time, &seen, loop_now_ms(s->all->loop->loop) >= s->hurry_ms))
+        search_end(s, ST_OK);
     else
-        search_halve(s, next < s->high ? next : s->high, s->high);
+        search_poll_by_time(s);
 }
 
 static void search_stall(struct offset_search *s, int64_t offset) {
@@ -205,19 +226,19 @@ static void search_on_probe(struct offset_search *s, const struct message_page *
 }
 
 static void search_on_scan(struct offset_search *s, const struct message_page *page, int64_t from) {
-    int64_t next;
-    if (search_page(s, page->messages, &next) || MAX(next, from) >= s->end) {
+    const struct time_page seen = search_page(s, page->messages);
+    const bool is_empty = seen.match < 0 && seen.next <= from;
+
+    if (seen.match < 0 && MAX(seen.next, from) >= s->end)
         search_end(s, ST_OK);
-    } else if (next <= from && s->end > 1 && page_end(page) < s->end) {
+    else if (is_empty && s->end > 1 && page_end(page) < s->end)
         search_end(s, ST_UNAVAILABLE); /* a late copy does not prove that there is no such record */
-    } else if (next <= from) {
+    else if (is_empty)
         search_on_empty(s, from);
-    } else if (s->call->kind == OFFSET_BY_TIME && loop_now_ms(s->all->loop->loop) >= s->hurry_ms) {
-        s->hurry_ms = INT64_MAX;
-        search_halve(s, next, s->end);
-    } else {
-        search_poll(s, STEP_SCAN, IGGY_FROM_OFFSET, next);
-    }
+    else if (s->call->kind == OFFSET_BY_TIME)
+        search_step_by_time(s, seen);
+    else
+        search_poll(s, STEP_SCAN, IGGY_FROM_OFFSET, seen.next);
 }
 
 /*
@@ -269,7 +290,6 @@ static void search_on_page(struct op *op) {
     struct offset_search *s = container_of(op, struct offset_search, poll.request.op);
     int64_t from = (int64_t)s->poll.body.strategy.value;
     struct message_page page;
-    struct page_head head;
     enum status st = poll_result(&s->poll, &page);
     if (st) {
         search_end(s, st);
@@ -284,9 +304,9 @@ static void search_on_page(struct op *op) {
     else if (s->step == STEP_RESET)
         search_on_reset(s, &page, end);
     else if (s->step == STEP_ARRIVAL)
-        search_halve(s, 0, page_head(&page, &head) ? head.offset : end);
-    else if (s->step == STEP_HALVE)
-        search_on_sample(s, &page, from);
+        search_on_arrival(s, &page);
+    else if (s->step == STEP_SAMPLE)
+        search_step_by_time(s, search_page(s, page.messages));
     else if (s->step == STEP_SCAN)
         search_on_scan(s, &page, from);
     else

@@ -146,6 +146,34 @@ TEST_COSTLY(a_search_by_time_reads_little_of_a_large_partition_whose_producer_is
     }
 }
 
+/* Messages of 1 MiB that arrived after their times, as from an import. The outlier has the time T0_MS. */
+static void open_with_import(uint32_t version, int64_t count, bool has_outlier) {
+    open_with(version);
+    rig.server.message_bytes = 1 << 20;
+    for (int64_t i = 0; i < count; i++) {
+        const int64_t ms = has_outlier && i == count / 2 ? T0_MS : T0_MS - count + i;
+        write_at(T0_MS + HOUR_MS, (struct fake_messages){.time_us = (uint64_t)ms * 1000});
+    }
+}
+
+TEST(a_search_by_time_reads_little_of_a_large_imported_partition) { /* D3-7 */
+    enum { COUNT = 600 };
+    for (size_t v = 0; v < COUNT_OF(versions); v++) {
+        open_with_import(versions[v], COUNT, false);
+        check_found(find(OFFSET_BY_TIME, T0_MS - 5), COUNT - 5, T0_MS - 5);
+        CHECK(fake_seen(&rig.server, IGGY_CMD_poll_messages) <= 60);
+        check_found(find(OFFSET_BY_TIME, T0_MS), -1, -1);
+        rig_close(&rig);
+    }
+}
+
+TEST(a_search_by_time_compares_each_record_of_an_imported_topic_of_64_mib) { /* D3-7 */
+    open_with_import(IGGY_0_11, 64, true);
+    check_found(find(OFFSET_BY_TIME, T0_MS - 1), 32, T0_MS);
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_poll_messages), 1 + 33);
+    rig_close(&rig);
+}
+
 TEST(a_read_that_fails_without_an_error_does_not_move_the_start) {
     open_with(IGGY_0_11);
     write_at(T0_MS, (struct fake_messages){.count = 3});
