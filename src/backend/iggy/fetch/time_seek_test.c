@@ -117,7 +117,7 @@ static int64_t three_growing_sources(int64_t offset) {
 }
 
 static int64_t two_sources_of_which_one_lags(int64_t offset) {
-    return offset / 50 % 2 == 0 ? offset : offset - INT64_C(5) * MARGIN;
+    return noise(offset / 37, 2) == 0 ? offset : offset - INT64_C(5) * MARGIN;
 }
 
 static int64_t descending(int64_t offset) {
