@@ -15,7 +15,7 @@
 
 static void poll_on_answer(struct op *op);
 
-static void poll_send(struct poll_request *p) {
+static void poll_send_as(struct poll_request *p, bool reports_faults) {
     struct iggy_request *r = &p->request;
     iggy_request_release(r);
     *r = (struct iggy_request){.context = r->context,
@@ -30,7 +30,7 @@ static void poll_send(struct poll_request *p) {
                                                                        : 0,
                                .accepts_truncated = true};
 
-    if (p->reports_faults &&
+    if (reports_faults &&
         protocol_has_deferred_poll(iggy_cluster_version(p->loop->bridge->settings.cluster))) {
         const int64_t bytes = MIN(p->expected_bytes, EXPECTED_BYTES_MAX);
         p->deferred =
@@ -42,6 +42,10 @@ static void poll_send(struct poll_request *p) {
     } else {
         bridge_call(p->loop, r, IGGY_CMD_poll_messages, &p->body, poll_on_answer);
     }
+}
+
+static void poll_send(struct poll_request *p) {
+    poll_send_as(p, p->reports_faults);
 }
 
 void poll_report_too_big(const struct iggy_request *r, struct str topic, uint32_t partition, int64_t offset) {
@@ -128,6 +132,14 @@ static bool survey_continues(struct poll_request *p) {
 
 static void poll_on_answer(struct op *op) {
     struct poll_request *p = container_of(op, struct poll_request, request.op);
+
+    /* Some builds of Iggy refuse a first message that is larger than the limit of a deferred poll. */
+    if (p->request.code == IGGY_ERR_INVALID_SIZE_BYTES &&
+        p->request.command->code != IGGY_CMD_poll_messages) {
+        poll_send_as(p, false);
+        return;
+    }
+
     p->status = poll_decode(p, &p->page);
     if (p->surveyed > 0 && survey_continues(p)) {
         poll_send(p);

@@ -161,7 +161,7 @@ TEST(a_search_by_time_reads_little_of_a_large_imported_partition) { /* D3-7 */
     for (size_t v = 0; v < COUNT_OF(versions); v++) {
         open_with_import(versions[v], COUNT, false);
         check_found(find(OFFSET_BY_TIME, T0_MS - 5), COUNT - 5, T0_MS - 5);
-        CHECK(fake_seen(&rig.server, IGGY_CMD_poll_messages) <= 60);
+        CHECK(fake_polls_count(&rig.server) <= 60);
         check_found(find(OFFSET_BY_TIME, T0_MS), -1, -1);
         rig_close(&rig);
     }
@@ -170,7 +170,7 @@ TEST(a_search_by_time_reads_little_of_a_large_imported_partition) { /* D3-7 */
 TEST(a_search_by_time_compares_each_record_of_an_imported_topic_of_64_mib) { /* D3-7 */
     open_with_import(IGGY_0_11, 64, true);
     check_found(find(OFFSET_BY_TIME, T0_MS - 1), 32, T0_MS);
-    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_poll_messages), 1 + 33);
+    CHECK_EQ(fake_polls_count(&rig.server), 1 + 33);
     rig_close(&rig);
 }
 

@@ -109,6 +109,7 @@ TEST(a_search_with_0_12_goes_around_a_corrupt_batch_and_waits_for_a_passing_faul
     fake_refuse(&rig.server, IGGY_CMD_poll_messages_deferred, IGGY_ERR_TIERED_READ_FAILED, 1);
     send_batch(8, 1, 0, ST_UNAVAILABLE, -1);
 
+    fake_refuse(&rig.server, IGGY_CMD_poll_messages_deferred, IGGY_ERR_INVALID_SIZE_BYTES, 1);
     fake_corrupt(&rig.server, "t", 0, OTHERS, true);
     send_batch(8, 1, 0, ST_OK, 2);
     rig_close(&rig);
