@@ -20,30 +20,32 @@ pytestmark = pytest.mark.build("asan")
 
 MIB = 1 << 20
 POSITION = 1
-BUSY = {"retention.bytes": str(2 * MIB), "segment.bytes": str(MIB)}
 QUIET = {"retention.ms": "604800000"}
 SITES = ["0.11", "0.12", "apache"]
 
 
 @contextlib.contextmanager
-def bridge_at(site, config):
+def bridge_at(site, config=None):
     """Our listener stands behind the proxy of the crash rules, whose logins name a release of Apache's."""
-    settings = {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0, "TOPIC_DURABILITY": "replicated" if site == "0.12" else None}
-    if site == "apache":
-        settings |= {"server_settings": {"cleaner": "1 s"}, "TOPIC_DURABILITY": "replicated"}
+    if site == "apache":  # it keeps 64 MiB whatever the limit of size is, and never deletes the open segment
+        settings, retention = {"server_settings": {"cleaner": "1 s"}}, {"retention.ms": "1000"}
     else:
-        settings |= {"server_settings": {"RETENTION_CHECK_MS": 100}, "crash_rules": True}
+        settings = {"server_settings": {"RETENTION_CHECK_MS": 100}, "crash_rules": True}
+        retention = {"retention.bytes": str(2 * MIB)}
+    settings |= {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0, "TOPIC_DURABILITY": "replicated"}
 
     with deployment(site, **settings) as bridge:
         with connect(bridge) as conn:
-            assert mktopic(conn, TOPIC, 1, config) == 0
+            assert mktopic(conn, TOPIC, 1, config or retention | {"segment.bytes": str(MIB)}) == 0
         yield bridge
 
 
 def overtake(bridge, position):
     """Writes until retention has deleted this offset and the next one. Returns the end."""
     with connect(bridge) as conn:
-        end = max(write(conn, TOPIC, [b"x" * (MIB // 2)]) for _ in range(12)) + 1
+        for _ in range(12):
+            write(conn, TOPIC, [b"x" * (MIB // 2)])
+        end = write(conn, TOPIC, [b"in the open segment"]) + 1
         wait_until(lambda: list_offset(conn, TOPIC, 0, EARLIEST)["off"] > position + 1, "retention", SECONDS)
     return end
 
@@ -72,7 +74,7 @@ def check_reset_to_latest(bridge, client, end):
 
 @pytest.mark.parametrize("site", cases(sites=SITES, usual=["0.11"]))
 def test_java_reads_from_the_beginning_to_the_end_after_the_error(site):
-    with bridge_at(site, BUSY) as bridge:
+    with bridge_at(site) as bridge:
         end = overtake(bridge, POSITION)
 
         source = str(Path(__file__).with_name("Overtaken.java"))
@@ -90,7 +92,7 @@ def test_java_reads_from_the_beginning_to_the_end_after_the_error(site):
 
 @pytest.mark.parametrize("site", cases(sites=SITES, usual=["0.11"]))
 def test_librdkafka_gets_true_watermarks_after_the_error(site):
-    with bridge_at(site, BUSY) as bridge:
+    with bridge_at(site) as bridge:
         end = overtake(bridge, POSITION)
         low, high = watermarks_after_the_error(bridge)
         assert POSITION < low < high == end
@@ -98,7 +100,7 @@ def test_librdkafka_gets_true_watermarks_after_the_error(site):
 
 @pytest.mark.parametrize(("site", "client"), cases(MEMBERS, sites=SITES, usual=["0.12-librdkafka"]))
 def test_a_reset_to_latest_continues_at_the_end(site, client):
-    with bridge_at(site, BUSY) as bridge:
+    with bridge_at(site) as bridge:
         check_reset_to_latest(bridge, client, overtake(bridge, POSITION))
 
 
@@ -106,7 +108,7 @@ def test_a_reset_to_latest_continues_at_the_end(site, client):
 def test_a_consumer_that_is_slower_than_its_producer_gets_the_newest_records_again(site):
     """The consumer pauses, as a slow one does when its queue is full."""
     place = [TopicPartition(TOPIC, 0)]
-    with bridge_at(site, BUSY) as bridge, connect(bridge) as conn:
+    with bridge_at(site) as bridge, connect(bridge) as conn:
         write(conn, TOPIC, [b"first"])
 
         with consumer_at(bridge, 0, **{"enable.partition.eof": True}) as consumer:
