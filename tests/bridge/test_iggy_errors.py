@@ -113,7 +113,7 @@ def test_a_first_commit_gets_a_retriable_error_if_its_group_is_not_created():
         assert commits(conn, "g") == {("t", 0): 2}
 
 
-def test_only_a_fetch_that_has_the_code_gets_a_storage_error():
+def test_a_fetch_of_a_corrupt_batch_gets_a_storage_error():
     with refusing("0.12") as bridge, connect(bridge) as conn:
         create(bridge.bootstrap, "t", 1)
         write(conn, "t", [b"v"])
@@ -123,7 +123,7 @@ def test_only_a_fetch_that_has_the_code_gets_a_storage_error():
 
         with connect(bridge) as reader:
             errors = [perr(fetch(reader, [("t", 0, 0)], version, wait=10))["err"] for version in (5, 6)]
-        assert errors == [NOT_LEADER, STORAGE_ERROR]
+        assert errors == [STORAGE_ERROR] * 2
 
 
 @pytest.mark.parametrize("generation", GENERATIONS)

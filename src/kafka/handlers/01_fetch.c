@@ -43,14 +43,13 @@
 #define WAIT_TICK_MS      20 /* longer waits end at multiples of this, so that an idle loop wakes up less often */
 
 /* Of a response, for each RTT_US of the client's round trip: 2 GB/s. */
-#define BYTES_PER_RTT      ((int64_t)1 << 20)
-#define RTT_US             500
-#define BYTES_PER_PART     1024 /* at least, because each Fetch costs both sides a pass over all its partitions */
-#define BYTES_MAX          ((int64_t)55 << 20) /* Kafka's fetch.max.bytes */
-#define BYTES_LEAST        ((int64_t)1 << 20)  /* tried even when memory is short */
-#define ISOLATION_MAX      1
-#define CODECS_FROM        13 /* KafkaJS, kafka-python and aiokafka stay below it, and may have only gzip */
-#define STORAGE_ERROR_FROM 6
+#define BYTES_PER_RTT  ((int64_t)1 << 20)
+#define RTT_US         500
+#define BYTES_PER_PART 1024 /* at least, because each Fetch costs both sides a pass over all its partitions */
+#define BYTES_MAX      ((int64_t)55 << 20) /* Kafka's fetch.max.bytes */
+#define BYTES_LEAST    ((int64_t)1 << 20)  /* tried even when memory is short */
+#define ISOLATION_MAX  1
+#define CODECS_FROM    13 /* KafkaJS, kafka-python and aiokafka stay below it, and may have only gzip */
 
 /* A partition of the response. */
 struct fetch_target {
@@ -158,9 +157,6 @@ static bool fetch_take(struct fetch *f) {
             continue;
         const int32_t epoch = brokers_epoch(f->request, f->targets[i].asked->current_leader_epoch);
         out->error_code = read_error(f->targets[i].asked, part->status, epoch);
-        if (out->error_code == KERR_KAFKA_STORAGE_ERROR && f->request->version < STORAGE_ERROR_FROM)
-            out->error_code = KERR_NOT_LEADER_OR_FOLLOWER; /* D1-35 */
-
         bool is_good = out->error_code == KERR_NONE;
         bool is_unknown =
             out->error_code == KERR_UNKNOWN_TOPIC_OR_PARTITION || out->error_code == KERR_UNKNOWN_TOPIC_ID;
