@@ -18,7 +18,7 @@ CODES = {
     "Produce": {0, 6, 7},
     "Fetch": {0, 6},
     "ListOffsets": {0, 6, 7},
-    "Metadata": {0, 5, 6, 7},
+    "Metadata": {0, 5},
     "CreateTopics": {0, 6, 7, 36},
     "DeleteTopics": {0, 3, 6, 7},
     "DescribeConfigs": {0, 6, 7},

@@ -9,7 +9,7 @@
 
 #define DECODED_BYTES_MAX 4096
 
-/* Of the limit of a deferred poll. A larger first message comes alone. */
+/* Of the limit of a deferred poll. */
 #define EXPECTED_BYTES_MAX ((int64_t)4 << 20)
 #define SPARE_BYTES        (64 << 10)
 
@@ -30,8 +30,9 @@ static void poll_send_as(struct poll_request *p, bool reports_faults) {
                                                                        : 0,
                                .accepts_truncated = true};
 
-    if (reports_faults &&
-        protocol_has_deferred_poll(iggy_cluster_version(p->loop->bridge->settings.cluster))) {
+    p->is_deferred =
+        reports_faults && protocol_has_deferred_poll(iggy_cluster_version(p->loop->bridge->settings.cluster));
+    if (p->is_deferred) {
         const int64_t bytes = MIN(p->expected_bytes, EXPECTED_BYTES_MAX);
         p->deferred =
             (struct iggy_poll_messages_deferred_req){.poll = p->body,
@@ -133,9 +134,11 @@ static bool survey_continues(struct poll_request *p) {
 static void poll_on_answer(struct op *op) {
     struct poll_request *p = container_of(op, struct poll_request, request.op);
 
-    /* Some builds of Iggy refuse a first message that is larger than the limit of a deferred poll. */
-    if (p->request.code == IGGY_ERR_INVALID_SIZE_BYTES &&
-        p->request.command->code != IGGY_CMD_poll_messages) {
+    /*
+     * Some builds of Iggy refuse a first message that is larger than the limit of a deferred poll. After a
+     * rollback of Iggy, that command does not exist.
+     */
+    if (p->is_deferred && (p->request.code == IGGY_ERR_INVALID_SIZE_BYTES || op->status == ST_UNSUPPORTED)) {
         poll_send_as(p, false);
         return;
     }

@@ -49,6 +49,7 @@ struct poll_request {
     enum status status; /* of the last response, as the page */
     struct message_page page;
     int32_t copies_count; /* nodes that can answer the poll */
+    bool is_deferred;     /* the last request */
     int32_t repeats;
     int32_t surveyed; /* with wants_end: the node that is being asked; 0: none */
     int32_t best_copy;

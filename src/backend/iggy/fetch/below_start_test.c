@@ -102,6 +102,8 @@ TEST(the_end_is_true_again_when_retention_passes_the_gap_during_a_reset) { /* D2
 
     fake_trim(&rig.server, "t", 0, START + 1);
     CHECK_EQ(latest_of(1), START + 2);
+    fake_trim(&rig.server, "t", 0, START + 2);
+    CHECK_EQ(latest_of(1), START + 2);
     rig_close(&rig);
 }
 

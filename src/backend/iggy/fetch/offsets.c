@@ -143,7 +143,8 @@ static void search_poll(struct offset_search *s, enum search_step step, uint8_t 
     s->step = step;
     s->poll.body.strategy = (struct iggy_polling){strategy, (uint64_t)value};
     s->poll.request.deadline_ms = s->all->call->deadline_ms;
-    s->poll.reports_faults = step != STEP_EDGE && step != STEP_RESET;
+    s->poll.reports_faults =
+        step == STEP_ARRIVAL || step == STEP_SCAN; /* there, an empty page hides records */
     s->poll.expected_bytes = bytes;
     poll_start(&s->poll, s->all->loop, s->metadata, (uint32_t)s->call->partition, search_on_page);
 }
@@ -283,7 +284,9 @@ static void search_on_edge(struct offset_search *s, const struct message_page *p
 static void search_on_reset(struct offset_search *s, const struct message_page *page, int64_t end) {
     struct page_head head;
     const bool has_head = page_head(page, &head);
-    const bool has_start_moved = has_head && s->reset.since_us == 0 && head.offset != s->reset.offset_max;
+    const bool has_start_moved =
+        s->reset.since_us == 0 &&
+        (has_head ? head.offset != s->reset.offset_max : search_finds_all_expired(s, page_end(page)));
     s->offset = has_start_moved ? end : MIN(has_head ? head.offset : end, s->reset.offset_max);
     search_end(s, has_head || page_end(page) >= end ? ST_OK : ST_UNAVAILABLE);
 }
