@@ -41,6 +41,7 @@ DRIVERS = {
 }
 # These only wrap librdkafka, so ./test --all leaves them to --release.
 WRAPPERS = ("confluent-kafka-javascript", "rust-rdkafka")
+WITHOUT_IDEMPOTENCE = ("segmentio-kafka-go", "rust-rskafka")
 # Older releases. Suites that try each library of DRIVERS leave them out.
 OLD_DRIVERS = {
     "java-2.8": java("kafka28"),

@@ -7,6 +7,7 @@ import struct
 
 from tests.bridge.kinds import APACHE
 from tests.support import wire
+from tests.support.application import read_log
 from tests.support.asks import connect, done
 from tests.support.deployment import deployment
 from tests.support.direct import FROM_FIRST, FROM_OFFSET, STREAM, Direct, Record
@@ -116,7 +117,8 @@ class Rig(contextlib.ExitStack):
 
     def __init__(self, gateways, config=None):
         super().__init__()
-        self.gateways, self.tap, self.topic = gateways, gateways.proxy, f"t{next(self.numbers)}"
+        self.gateways, self.topic = gateways, f"t{next(self.numbers)}"
+        self.tap = gateways.proxy if isinstance(gateways.proxy, Tap) else None
         self.callback(self._end)
 
         for node in gateways.nodes.keys() - gateways.running():
@@ -167,7 +169,8 @@ class Rig(contextlib.ExitStack):
     def crash(self, node):
         """Kills the gateway, and starts it again."""
         self.gateways.kill(node)
-        self.tap.drop()
+        if self.tap:
+            self.tap.drop()
         self.gateways.restart(node)
 
     # ---- Iggy, without a gateway ----
@@ -206,6 +209,27 @@ class Rig(contextlib.ExitStack):
             iggy.create_topic(self.topic, 1)
 
 
+class StandinRig(Rig):
+    """For the stand-in, whose listener lets in no client of protocol 0.11. Its Kafka port shows what Iggy has."""
+
+    def __init__(self, gateways):
+        self.standin = gateways.cluster
+        super().__init__(gateways)
+
+    def _end(self):
+        self.standin.hold_commits(False)
+        self.standin.mend_disks()
+        super()._end()
+
+    def stored(self):
+        return [value for _, value in read_log(self.gateways.server.bootstrap, self.topic, 0) if value[0]]
+
+    def recreate(self):
+        with self.gateways.connect(1) as conn:
+            done(conn.rq("DeleteTopics", 4, {"names": [self.topic], "timeout": 60_000})["topics"][0])
+            assert mktopic(conn, self.topic) == 0
+
+
 def filler(count, size=1000):
     return [bytes(size)] * count
 
@@ -219,13 +243,20 @@ class Producer:
     is its sequence number."""
 
     def __init__(self, rig, node):
-        self.rig = rig
+        self.rig, self.conns = rig, {}
         self.move(node)
         self.id = done(self.conn.rq("InitProducerId", 4, {}))["pid"]
 
     def move(self, node):
         """Continues on a new connection. The old one stays open."""
-        self.conn = self.rig.enter_context(connect(self.rig.gateways[node]))
+        self.conn = self.conns[node] = self.rig.enter_context(connect(self.rig.gateways[node]))
+        return self
+
+    def at(self, node):
+        """Continues on its last connection to this gateway, if it has one."""
+        if node not in self.conns:
+            return self.move(node)
+        self.conn = self.conns[node]
         return self
 
     def send(self, sequence, values=None, timeout=30_000, **fields):

@@ -11,7 +11,7 @@ from tests.support.asks import connect, offset_at, write
 from tests.support.deployment import deployment
 from tests.support.faults import BY_CODE, HEADER
 from tests.support.kwire import batch, mktopic, perr
-from tests.support.losses import POLL, SEND
+from tests.support.losses import DEFERRED_POLL, POLL, SEND
 from tests.support.relay import Relay, _frames
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
@@ -33,7 +33,8 @@ class SlowDisk(Relay):
         for frame in _frames(source):
             if TOPIC.encode() in frame[: HEADER + 100]:
                 self.sends += frame[OPERATION_AT] == SEND
-                self.polls += frame[OPERATION_AT] == BY_CODE and struct.unpack_from("<I", frame, CODE_AT) == (POLL,)
+                (code,) = struct.unpack_from("<I", frame, CODE_AT)
+                self.polls += frame[OPERATION_AT] == BY_CODE and code in (POLL, DEFERRED_POLL)
             yield frame
 
     def _replies(self, source):

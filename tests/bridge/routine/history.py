@@ -26,10 +26,13 @@ CLIENTS = ("java", "java-3.9", "franz-go", "sarama-idempotent", "librdkafka-idem
 PARTITIONS = 6
 PAUSE_SECONDS = 0.005  # between two records of a client, so at 20 ms a write is always in flight
 DOWN_SECONDS_MAX = 3
+UNKNOWN_PRODUCER_ID = 59
 WITH_CRASH_RULES = ("0.11", "0.12", "node")
+LAST_RELEASE = "18bf62dd"  # 0.7.0
 RELEASE_WITHOUT_JOINS = "bc2fb807"  # 0.6.0
 BRIEF_PAUSE_SECONDS_MAX = 8  # the longer ones cause a takeover
 QUEUEING_SECONDS = 0.1  # with responses so late, several batches of each partition wait
+RECOVERY_SECONDS = 8 * QUEUEING_SECONDS  # for the search after a refusal, and the first writes behind it
 
 LONG_EVENTS = ("pause_gateway", "slow_iggy", "wake_iggy_slowly", "pause_iggy", "restart_iggy_slowly")
 GATEWAY_PAUSE_SECONDS = 45  # longer than the request timeouts of Java and franz-go
@@ -188,6 +191,57 @@ class Gateway:
 
     def kill_and_roll_back(self, go_on):
         self.kill_gateway_in_join(go_on, releases.program(RELEASE_WITHOUT_JOINS))
+
+    # ---- forgotten producers: on the stand-in, behind the relay ----
+
+    @contextlib.contextmanager
+    def _forgotten_in_join(self):
+        """Iggy has stored a joined write whose reply is held, and no longer knows its producer."""
+        with self._in_join():
+            self.servers.cluster.forget_producers()
+            yield
+
+    @contextlib.contextmanager
+    def _in_recovery(self):
+        """Iggy has just refused a forgotten producer. Its search, or one of its next writes, is under way."""
+        joins = self.servers.proxy.joins
+        with self._queueing():
+            before = joins.unknown_count
+            self.servers.cluster.forget_producers()
+            wait_until(lambda: joins.unknown_count > before, "the refusal of a forgotten producer", PATIENCE)
+            time.sleep(self.chance.uniform(0, RECOVERY_SECONDS))
+            yield
+
+    def _kill_gateway_during(self, moment):
+        gateway = self.choose_gateway()
+        with moment:
+            gateway.kill()
+
+        self.stay_down()
+        gateway.start()
+
+    def forget_and_kill_gateway(self, _go_on):
+        self._kill_gateway_during(self._forgotten_in_join())
+
+    def forget_and_kill_iggy(self, go_on):
+        with self._forgotten_in_join():
+            self.kill_iggy(go_on)
+
+    def kill_gateway_in_recovery(self, _go_on):
+        self._kill_gateway_during(self._in_recovery())
+
+    def kill_iggy_in_recovery(self, go_on):
+        with self._in_recovery():
+            self.kill_iggy(go_on)
+
+    def pause_gateway_in_recovery(self, _go_on):
+        gateway = self.choose_gateway()
+        with self._in_recovery():
+            hold(gateway, self.chance.uniform(0, BRIEF_PAUSE_SECONDS_MAX))
+
+    def pause_stand_in_in_recovery(self, go_on):
+        with self._in_recovery():
+            self.pause_stand_in(go_on)
 
 
 class Embedded(Gateway):
@@ -372,5 +426,6 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
             client.check_logs(bootstrap.split(",")[0])
         faults = [f"{client.topic}: {line}" for client in clients for line in client.verdict() + client.undelivered()]
         assert not faults, faults
+        assert UNKNOWN_PRODUCER_ID not in progress.produce_errors, "Java and franz-go would hide this error"
         assert not client_seconds or progress.highest["Produce"], "the relays have counted nothing"
     return servers

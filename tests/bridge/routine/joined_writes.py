@@ -9,7 +9,7 @@ from tests.support.application import PATIENCE
 from tests.support.faults import HEADER
 from tests.support.wait import wait_until
 
-OUT_OF_ORDER = 92
+OUT_OF_ORDER, UNKNOWN_PRODUCER = 92, 94
 NO_OFFSET = b"\xff" * 8  # our listener of 0.6.0 confirms with this offset where Iggy refuses
 IS_LAST = 1 << 31  # in a message's id (docs/internals/MAPPING.md)
 
@@ -27,12 +27,14 @@ def batches_of(send):
 
 
 class JoinedWrites:
-    """`joined` and `refused` count by producer id. Any thread may call."""
+    """`joined` and `refused` count by producer id, and `unknown_count` counts the refusals of forgotten producers.
+    Any thread may call."""
 
     def __init__(self):
         self.lock, self.flows, self.holds = threading.Lock(), threading.Event(), threading.Event()
         self.joined, self.refused = collections.Counter(), collections.Counter()
         self.stored = set()  # the batches of joined writes
+        self.unknown_count = 0
         self.flows.set()
 
     def note(self, send, reply):
@@ -44,6 +46,7 @@ class JoinedWrites:
         is_joined = len(batches) > 1 and not status and not is_refused
 
         with self.lock:
+            self.unknown_count += status == UNKNOWN_PRODUCER
             if is_joined:
                 self.joined[producer] += 1
                 self.stored.update(batches)
@@ -76,4 +79,4 @@ class JoinedWrites:
     def __str__(self):
         with self.lock:
             counts = [(count, self.refused[producer]) for producer, count in self.joined.items()]
-        return f"joined writes and refused retries of each producer: {counts}"
+        return f"joined writes and refused retries of each producer: {counts}; unknown producers: {self.unknown_count}"

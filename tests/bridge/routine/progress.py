@@ -29,6 +29,7 @@ class Progress:
         self.lock, self.ledgers = threading.Lock(), []
         self.counts = collections.Counter()  # by request
         self.highest = collections.Counter()  # of the whole history, by kind
+        self.produce_errors = set()  # that clients have got
 
     @contextlib.contextmanager
     def judged(self, ledgers):
@@ -72,6 +73,8 @@ class ClientRelay(KafkaRelay):
         if request.key == PRODUCE:
             for place, part in kwire.pparts(request.body()).items():
                 self.progress.count("Produce", place, part["rec"][BATCH_IDENTITY].hex(), part["rec"][BATCH_CRC].hex())
+            results = kwire.pparts(request.response_body(frame))
+            self.progress.produce_errors.update(result["err"] for result in results.values())
 
         elif request.key == FETCH:
             results = kwire.pparts(request.response_body(frame))

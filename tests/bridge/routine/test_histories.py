@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from tests.bridge.routine.history import LONG_EVENTS, play
+from tests.bridge.routine.history import LAST_RELEASE, LONG_EVENTS, play
 from tests.support import effort, releases
 
 pytestmark = [pytest.mark.slow, pytest.mark.spread, pytest.mark.needs("steady")]
@@ -22,7 +22,6 @@ HISTORIES = [
     pytest.param("kafka", 8, "cluster", 20, marks=[*ALONE, pytest.mark.build(None)]),  # the control
 ]
 
-LAST_RELEASE = "18bf62dd"  # 0.7.0
 IDEMPOTENT_CLIENTS = "java", "franz-go", "librdkafka-idempotent"
 QUICK_CLIENTS = "franz-go", "sarama-idempotent", "librdkafka-idempotent"  # the start of Java takes longer than an event
 KILLS = {"round_trip_ms": 20, "only": ["kill_gateway"]}

@@ -15,7 +15,6 @@ from tests.support.records import Record
 PARTITIONS, RECORDS, TIMED_OUT = 3, 10, 7
 EARLIER_RECORDS = 1000
 LENGTH, MAGIC, CRC, CHECKED, SEQUENCE = 8, 16, 17, 21, 53  # places in a batch
-WITHOUT_IDEMPOTENCE = ("segmentio-kafka-go", "rust-rskafka")
 USUAL = ("kafka-python", "aiokafka", "kafkajs", "platformatic-kafka", "sarama")  # test_histories.py has the others
 
 
@@ -52,7 +51,7 @@ def gateways():
     [
         pytest.param(one, marks=[] if one in USUAL else [pytest.mark.release])
         for one in clients.DRIVERS
-        if one not in WITHOUT_IDEMPOTENCE
+        if one not in clients.WITHOUT_IDEMPOTENCE
     ],
 )
 def test_a_producer_that_arrives_from_another_leader_stores_each_record_once(gateways, library, tmp_path):

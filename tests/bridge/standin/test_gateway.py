@@ -249,19 +249,11 @@ def test_a_topic_that_another_gateway_has_created_again_gets_a_new_context(clust
     assert rig.offset(0)["off"] == 1
 
 
-def test_an_unknown_producer_learns_the_start_of_the_log(rig):
-    """With -1, Java repeats the batch until it expires."""
-    stored = rig.produce(0, pid=77 << 20, epoch=0, seq=5)
-    assert (stored["err"], stored["lso"]) == (59, 0)
-
-
-def test_a_forgotten_producer_continues(cluster, rig):
-    producer = Producer(rig.client | {"enable.idempotence": True})
-    deliver(producer, [b"before"])
-    cluster.forget_producers()
-    deliver(producer, [b"after"])
+def test_an_unknown_producer_may_begin_at_any_sequence(cluster, rig):
+    """As on Kafka. bridge/retries/test_forgotten_producers.py has the other cases."""
+    stored = [rig.produce(0, pid=77 << 20, epoch=0, seq=sequence) for sequence in (5, 6, 5)]
+    assert [(one["err"], one["base"]) for one in stored] == [(0, 0), (0, 1), (0, 0)]
     assert cluster.counters().refusals[94] > 0
-    assert rig.offset(0)["off"] == 2
 
 
 def test_one_refused_commit_does_not_move_the_commits_elsewhere(cluster, rig, tmp_path):

@@ -2,19 +2,16 @@
 
 import contextlib
 import logging
-import subprocess
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from tests import TESTS
 from tests.bridge.standin.rig import Rig
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
 BACKLOG = 900  # records without a result
-JAVA_TOOL = f"{TESTS}/peers/kafka-tool.sh"
 
 
 def stored(rig, partition):
@@ -22,22 +19,6 @@ def stored(rig, partition):
     with contextlib.closing(Consumer(rig.client | {"group.id": "g", "enable.auto.commit": False})) as consumer:
         consumer.assign([TopicPartition("t", partition, 0)])
         return [message.value() for message in consumer.consume(end, 60)] if end else []
-
-
-def test_the_java_producer_continues_after_iggy_has_forgotten_it(cluster, rig):
-    def count():
-        return sum(rig.offset(partition)["off"] for partition in range(6))
-
-    command = [JAVA_TOOL, "org.apache.kafka.tools.ConsoleProducer", "--bootstrap-server", rig.bootstrap]
-    command += ["--topic", "t", "--reader-property", "parse.key=true", "--request-timeout-ms", "30000"]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, text=True) as java:
-        print("key\tbefore", file=java.stdin, flush=True)
-        wait_until(count, "the first record")
-        cluster.forget_producers()
-        print("key\tafter", file=java.stdin)
-
-    assert cluster.counters().refusals[94] == 1
-    assert [value for partition in range(6) for value in stored(rig, partition)] == [b"before", b"after"]
 
 
 def test_a_batch_before_the_last_five_is_out_of_order(rig):
