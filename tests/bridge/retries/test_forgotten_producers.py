@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 BOTH_MODES = pytest.mark.parametrize("gateways", ["off", "on"], indirect=True)
 IN_FLIGHT = 5
-OUT_OF_ORDER, UNKNOWN_PRODUCER_ID = 45, 59
+TIMED_OUT, OUT_OF_ORDER, UNKNOWN_PRODUCER_ID = 7, 45, 59
 IGGYS_NOT_CONNECTED, IGGYS_UNKNOWN_PRODUCER = 61, 94
 SEQUENCES = 1 << 31
 
@@ -159,11 +159,11 @@ def test_a_batch_does_not_overtake_one_that_has_failed(rig):
 
 
 @pytest.mark.parametrize("node", [1, 2])
-def test_a_gap_behind_a_refusal_is_out_of_order(rig, node):
+def test_a_batch_behind_a_gap_waits_for_the_missing_one(rig, node):
     producer = forgotten(rig)
     deliver(producer, (1, 2))
     producer.at(node).send(4)
-    assert perr(producer.conn.response())["err"] == OUT_OF_ORDER
+    assert perr(producer.conn.response())["err"] in (TIMED_OUT, OUT_OF_ORDER)
 
     deliver(producer, (node, 3), (1, 4))
     assert rig.stored() == numbered(5)

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.build("asan")
 
 MIB = 1 << 20
 LARGE_PAGES_MAX = 8  # in flight, for each thread
-OUT_OF_ORDER = 45
+OUT_OF_ORDER, IGGYS_NOT_ACCEPTED = 45, 58
 BOTH_CAUSES = pytest.mark.parametrize("kind", ["0.11", "node"])
 
 
@@ -197,12 +197,17 @@ def test_a_search_outlasts_a_passing_fault_of_the_disk(rig, refusal):
     if refusal == 94:
         rig.standin.forget_producers()
     rig.standin.disk_fault(rig.topic, 0)
+    before, results = rig.standin.counters().refusals, []
 
-    # An empty page would count after 2 s.
-    refusals = rig.standin.counters().refusals[refusal]
-    producer.move(1).send(count - 1, timeout=3500)
-    assert producer.result() is None
-    assert rig.standin.counters().refusals[refusal] > refusals
+    def has_met_the_fault_twice():
+        producer.send(count - 1, timeout=2500)
+        results.append(producer.result())
+        return len(results) >= 2 and rig.standin.counters().refusals[IGGYS_NOT_ACCEPTED] > before[IGGYS_NOT_ACCEPTED]
+
+    producer.move(1)
+    wait_until(has_met_the_fault_twice, "a poll that reports the fault")
+    assert not any(results)
+    assert rig.standin.counters().refusals[refusal] > before[refusal]
 
     rig.standin.mend_disks()
     assert producer.deliver_all([count - 1, count]) == [count - 1, count]

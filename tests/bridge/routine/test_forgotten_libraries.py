@@ -107,17 +107,27 @@ def play(bridge, library, topic, folder, count, **events):
     return [offset for _, offset in places], [value[0] for _, value in read_log(bridge.server.bootstrap, topic, 0)]
 
 
+# A producer loses at most two connections in each test, because sarama gives a record three retries.
 @pytest.mark.parametrize("library", LIBRARIES)
-def test_next_batches_and_retries_are_stored_once_also_across_restarts(bridge, library, topic, tmp_path):
+def test_next_batches_and_a_retry_are_stored_once_and_a_restart_changes_nothing(bridge, library, topic, tmp_path):
     gateway, forget = bridge.gateway, bridge.cluster.forget_producers
-    before = {1: [forget], 3: [forget], 6: [gateway.stop, gateway.start], 8: [forget, gateway.stop, gateway.start]}
-    instead = {4: [forget], 10: [gateway.kill, forget, gateway.start]}
+    before = {1: [forget], 3: [forget], 7: [gateway.stop, gateway.start]}
 
-    offsets, stored = play(bridge, library, topic, tmp_path, 12, before=before, instead=instead)
-    assert offsets == stored == list(range(12))
+    offsets, stored = play(bridge, library, topic, tmp_path, 9, before=before, instead={4: [forget]})
+    assert offsets == stored == list(range(9))
 
 
 @pytest.mark.parametrize("library", LIBRARIES)
+def test_a_producer_continues_that_is_forgotten_while_its_gateway_is_down(bridge, library, topic, tmp_path):
+    gateway, forget = bridge.gateway, bridge.cluster.forget_producers
+    events = {"before": {1: [gateway.stop, forget, gateway.start]}, "instead": {3: [gateway.kill, forget, gateway.start]}}
+
+    offsets, stored = play(bridge, library, topic, tmp_path, 6, **events)
+    assert offsets == stored == list(range(6))
+
+
+# franz-go keeps the topic's former id, and fails with UNKNOWN_TOPIC_ID, as on Kafka.
+@pytest.mark.parametrize("library", [one for one in LIBRARIES if one.values != ("franz-go",)])
 def test_a_producer_continues_in_a_recreated_topic(bridge, library, topic, tmp_path):
     def recreate():
         with connect(bridge) as conn:
