@@ -136,8 +136,9 @@ enum status bridge_status(const struct iggy_request *r, enum iggy_call_kind call
     case ST_CANCELED:
         return r->may_have_landed && changes ? ST_TIMED_OUT : ST_UNAVAILABLE;
     case ST_INVALID:
-    case ST_UNSUPPORTED:
         return ST_REFUSED;
+    case ST_UNSUPPORTED: /* a read was chosen for the protocol before a rollback of Iggy */
+        return call == IGGY_CALL_READ ? ST_UNAVAILABLE : ST_REFUSED;
     default:
         return r->op.status;
     }

@@ -134,11 +134,8 @@ static bool survey_continues(struct poll_request *p) {
 static void poll_on_answer(struct op *op) {
     struct poll_request *p = container_of(op, struct poll_request, request.op);
 
-    /*
-     * Some builds of Iggy refuse a first message that is larger than the limit of a deferred poll. After a
-     * rollback of Iggy, that command does not exist.
-     */
-    if (p->is_deferred && (p->request.code == IGGY_ERR_INVALID_SIZE_BYTES || op->status == ST_UNSUPPORTED)) {
+    /* Some builds of Iggy refuse a first message that is larger than the limit of a deferred poll. */
+    if (p->is_deferred && p->request.code == IGGY_ERR_INVALID_SIZE_BYTES) {
         poll_send_as(p, false);
         return;
     }

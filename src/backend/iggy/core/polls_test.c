@@ -31,3 +31,9 @@ TEST(a_page_is_cut_before_a_hole_or_a_step_back) {
     CHECK_EQ(end_after_cut((const uint64_t[]){5, 6, 8, 7}), 7);
     CHECK_EQ(end_after_cut((const uint64_t[]){5, 3, 4, 6}), 6);
 }
+
+TEST(a_read_that_a_rolled_back_iggy_lacks_is_retriable) {
+    const struct iggy_request request = {.op.status = ST_UNSUPPORTED};
+    CHECK_EQ(bridge_status(&request, IGGY_CALL_READ), ST_UNAVAILABLE);
+    CHECK_EQ(bridge_status(&request, IGGY_CALL_ADMIN), ST_REFUSED);
+}
