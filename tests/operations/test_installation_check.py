@@ -134,7 +134,7 @@ def test_another_answer_to_a_part_of_a_joined_write_is_found(deploy: Deploy, joi
     def replies(source: socket.socket) -> Iterator[bytes]:
         for frame in map(bytearray, _frames(source)):
             if frame[STATUS_AT : STATUS_AT + 4] == (92).to_bytes(4, "little"):
-                frame[STATUS_AT] = 94  # ProducerUnknown
+                frame[STATUS_AT] = 93  # ProducerEpochFenced
             yield bytes(frame)
 
     bridge = deploy("0.12", between=lambda address: Relay([address], replies), JOIN_IDEMPOTENT_BATCHES=joins)
