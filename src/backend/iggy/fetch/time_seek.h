@@ -7,7 +7,7 @@
  * from a margin before that place to a margin behind it:
  *
  *   1. A binary search among the messages that arrived before the wanted time chooses the first place.
- *   2. If the scan finds no match, samples go ahead in growing strides, for as long as their times ascend.
+ *   2. If the scan finds no match, an exponential search samples later offsets while the times ascend.
  *   3. A binary search finds where they match, or fall, or where the partition ends. That is the next place.
  *
  * Where the times are not sorted, each sample falls, so the scans follow each other without a gap.
@@ -46,7 +46,7 @@ struct time_seek {
     struct time_plan plan; /* private, as the rest */
     int64_t low, high;     /* the next place is between these offsets */
     int64_t limit;         /* the lowest sample with a match, or the end */
-    int64_t stride;        /* the most that the next sample lies ahead of `low` */
+    int64_t stride;        /* maximum distance from `low` to the next sample */
     int64_t level_ms;      /* a sample that stays below this time has fallen */
     int64_t skipped_from;  /* the end of the last scan that had no match */
     int64_t scan_from;     /* the start of the present scan */

@@ -8,7 +8,7 @@
 
 #include "iggy/batch.h"
 
-/* After so many records the next alias begins. So no id of a message returns when the sequence wraps. */
+/* Records of one alias. The limit keeps message ids unique when the producer's sequence wraps. */
 #define ALIAS_RECORDS_MAX 1000000000
 
 /* The alias of a batch with this first sequence, if the batch before it had `alias`. */

@@ -10,7 +10,7 @@
 
 #define LAST_BATCHES_MAX 5       /* Kafka's limit of max.in.flight.requests.per.connection with idempotence */
 #define REACH_MS         10000   /* a search ends so long before its batch's greatest timestamp (G-66) */
-#define FUTURE_MS_MAX    1000    /* a timestamp that is further ahead of the gateway's clock gives no reach */
+#define FUTURE_MS_MAX    1000    /* REACH_MS does not apply to a timestamp over this far in the future */
 #define NEW_END_US       1000000 /* maximum age of the known end for a new producer (G-41) */
 
 /* A batch that the gateway has written or read. Iggy may have lost it since. */
