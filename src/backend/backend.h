@@ -287,7 +287,7 @@ enum backend_offset_kind {
     OFFSET_LATEST,
     OFFSET_BY_TIME,
     OFFSET_MAX_TIME,
-    OFFSET_BY_APPEND, /* the first batch that was appended at append_us or later; embedded log only */
+    OFFSET_BY_APPEND, /* the first batch that Iggy clients see as appended at append_us or later; embedded log only */
     OFFSET_BY_COUNT,  /* where the last `count` records begin; embedded log only */
     OFFSET_EPOCH_END, /* the end of a leader epoch before the current one; with CLUSTER=on of any (D4-11) */
 };

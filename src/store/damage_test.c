@@ -84,7 +84,8 @@ TEST(damage_to_its_newest_batch_does_not_make_a_segment_expire) {
         struct log l = log_open(dir, SEALED * STORED);
         int32_t dropped = 0;
         CHECK_EQ(partition_open(l.p, NULL), ST_OK);
-        CHECK_EQ(partition_retain(l.p, &(struct store_retention){1, -1}, SEALED, &dropped), ST_OK);
+        CHECK_EQ(partition_retain(l.p, &(struct store_retention){.ms = 1, .bytes = -1}, SEALED, &dropped),
+                 ST_OK);
         CHECK_EQ(dropped, 0);
         log_close(&l);
     }

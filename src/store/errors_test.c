@@ -187,7 +187,7 @@ TEST(a_lack_of_descriptors_fails_a_sync_but_does_not_close_the_partition) {
 }
 
 TEST(a_segment_that_was_begun_in_the_future_ages_from_now_on) {
-    static const struct store_retention all = {-1, -1};
+    static const struct store_retention all = {.ms = -1, .bytes = -1};
     const int64_t now_ms = fixture_wall_ms;
     int32_t dropped;
     struct log l = log_open(log_dir(), MIB);

@@ -380,8 +380,10 @@ static void publish(struct partition *p, struct segment *active, const struct st
                     int32_t count) {
     struct index_point at = p->marks.written;
     pthread_mutex_lock(&p->lock);
-    for (int32_t i = 0; i < count; i++)
+    for (int32_t i = 0; i < count; i++) {
         index_note_batch(&active->index, active->base_offset, &batches[i], &at);
+        segment_note_format(active, batches[i].format, batches[i].base_offset, at.offset);
+    }
     atomic_store(&active->max_timestamp, at.max_timestamp);
     atomic_store(&active->size_bytes, at.position);
     atomic_store(&active->end_offset, at.offset);

@@ -145,6 +145,9 @@ bool partition_sync_removals(struct partition *p);
 /* Seal all records of an open partition, which end before *end_out. Statuses as partition_drop. */
 enum status partition_seal_all(struct partition *p, int64_t *end_out) MUST_USE;
 
+/* With lock: how many segments begin at or before the offset. */
+int32_t partition_segments_up_to(const struct partition *p, int64_t offset);
+
 /* With lock: the segment with the offset, also if the offset comes next. NULL: before the first segment. */
 struct segment *partition_segment_at(const struct partition *p, int64_t offset);
 

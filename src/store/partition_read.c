@@ -26,8 +26,7 @@ static void position_release(struct log_position *at) {
     segment_unref(at->segment);
 }
 
-/* With the partition's lock: how many segments begin at or before the offset. */
-static int32_t segments_up_to(const struct partition *p, int64_t offset) {
+int32_t partition_segments_up_to(const struct partition *p, int64_t offset) {
     int32_t low = 0, high = p->segments_count;
     while (low < high) { /* the first that begins behind offset */
         int32_t mid = low + (high - low) / 2;
@@ -40,7 +39,7 @@ static int32_t segments_up_to(const struct partition *p, int64_t offset) {
 }
 
 struct segment *partition_segment_at(const struct partition *p, int64_t offset) {
-    const int32_t count = segments_up_to(p, offset);
+    const int32_t count = partition_segments_up_to(p, offset);
     return count > 0 ? p->segments[count - 1] : NULL;
 }
 
@@ -483,173 +482,4 @@ int64_t partition_bytes_after(struct partition *p, int64_t offset) {
     }
     pthread_mutex_unlock(&p->lock);
     return bytes > 0 ? bytes : 0;
-}
-
-/* ---- by time ---- */
-
-struct time_search {
-    int64_t from;         /* ignore batches that end at or before it */
-    int64_t timestamp_ms; /* INT64_MAX: only find the greatest */
-    int64_t greatest;     /* out: of all batches; INT64_MIN: none */
-    int64_t offset;       /* out: the base offset of the batch */
-};
-
-/* The first segment from this base offset on that ends after `from`, referenced. NULL: none. */
-static struct segment *segment_behind(struct partition *p, int64_t base_offset, int64_t from) {
-    pthread_mutex_lock(&p->lock);
-    const int32_t by_base = segments_up_to(p, base_offset - 1), by_end = segments_up_to(p, from) - 1;
-    const int32_t i = by_base > by_end ? by_base : by_end;
-    const bool is_found = i < p->segments_count && atomic_load(&p->segments[i]->end_offset) > from;
-    struct segment *found = is_found ? segment_ref(p->segments[i]) : NULL;
-    pthread_mutex_unlock(&p->lock);
-    return found;
-}
-
-/* The last index entry before the first possible match. With the partition's lock. */
-static struct index_point search_begin(const struct segment *s, const struct time_search *q) {
-    const struct index *x = &s->index;
-    struct index_point begin = {0, s->base_offset, INT64_MIN};
-    if (x->count == 0)
-        return begin;
-    const struct index_entry *by_time =
-        q->timestamp_ms == INT64_MAX ? x->entries : index_find(x, BY_TIME, q->timestamp_ms);
-    const struct index_entry *by_offset =
-        q->from > s->base_offset ? index_find(x, BY_OFFSET, q->from - s->base_offset) : x->entries;
-    const struct index_entry *e = by_time > by_offset ? by_time : by_offset;
-    if (e == x->entries) /* a damaged first batch has no entry */
-        return begin;
-    return (struct index_point){e->position, s->base_offset + e->offset_delta, e->max_timestamp};
-}
-
-/* Whether a batch after `from` has the segment's greatest timestamp, because no earlier batch has it. With the partition's lock. */
-static bool greatest_comes_later(const struct segment *s, int64_t from) {
-    const struct index *x = &s->index;
-    if (x->count == 0)
-        return false;
-    const struct index_entry *next = index_find(x, BY_OFFSET, from - s->base_offset) + 1;
-    return next < x->entries + x->count && next->max_timestamp < atomic_load(&s->max_timestamp);
-}
-
-/* As scan_resync. ST_CORRUPT: the damage has records from the offset `from` on, and any of them may match. */
-static enum status search_resync(struct partition *p, const struct segment *s, int64_t from,
-                                 struct scan *scan) {
-    const int64_t offset = scan->offset > from ? scan->offset : from, position = scan->position;
-    const enum status st = scan_resync(scan);
-    if (st && st != ST_NOT_FOUND)
-        return st;
-
-    const int64_t after_damage = st ? atomic_load(&s->end_offset) : scan->offset;
-    if (after_damage <= offset)
-        return st;
-
-    partition_note_damage(p, s, offset, position, scan->read_error);
-    return ST_CORRUPT;
-}
-
-/* As partition_use_failed, but a segment that was deleted in the meantime has no match. */
-static enum status search_failed(struct partition *p, const struct segment *s, const struct time_search *q,
-                                 enum status st) {
-    st = partition_use_failed(p, s, s->base_offset > q->from ? s->base_offset : q->from, st);
-    return st == ST_OUT_OF_RANGE ? ST_NOT_FOUND : st;
-}
-
-/* Reads only headers. ST_NOT_FOUND: no match. */
-static enum status search_headers(struct partition *p, struct segment *s, struct time_search *q) {
-    struct scan scan;
-    struct batch_header h;
-    enum status st = segment_use(s, true);
-    if (st)
-        return search_failed(p, s, q, st);
-    pthread_mutex_lock(&p->lock);
-    struct index_point begin = search_begin(s, q);
-    bool known = q->timestamp_ms == INT64_MAX && greatest_comes_later(s, q->from);
-    pthread_mutex_unlock(&p->lock);
-    if (known) {
-        if (atomic_load(&s->max_timestamp) > q->greatest)
-            q->greatest = atomic_load(&s->max_timestamp);
-        st = ST_NOT_FOUND;
-    }
-    scan_init(&scan, s->fd, &begin, atomic_load(&s->size_bytes));
-    while (!st) {
-        st = scan_next(&scan, &h, NULL);
-        bool counts = !st && batch_next_offset(&h) > q->from;
-        if (counts && h.max_timestamp > q->greatest)
-            q->greatest = h.max_timestamp;
-        if (counts && h.max_timestamp >= q->timestamp_ms)
-            break;
-        if (st == ST_CORRUPT)
-            st = search_resync(p, s, q->from, &scan);
-    }
-    if (!st)
-        q->offset = h.base_offset;
-    else if (st != ST_NOT_FOUND && st != ST_CORRUPT)
-        segment_read_failed(s, st);
-    scan_release(&scan);
-    segment_done(s);
-    return st;
-}
-
-/* The greatest timestamp of a segment that begins after `from` is known without reading it. */
-static enum status search_segment(struct partition *p, struct segment *s, struct time_search *q) {
-    int64_t greatest = INT64_MIN;
-    enum status st = segment_max_timestamp(s, &greatest);
-    if (st)
-        return search_failed(p, s, q, st);
-    bool greatest_alone = q->timestamp_ms == INT64_MAX;
-    if (greatest_alone ? s->base_offset >= q->from : greatest < q->timestamp_ms) {
-        q->greatest = greatest > q->greatest ? greatest : q->greatest;
-        return ST_NOT_FOUND;
-    }
-    return search_headers(p, s, q);
-}
-
-/* ST_NOT_FOUND: no match. Segments that retention removes in the meantime are ignored. */
-static enum status search(struct partition *p, struct time_search *q) {
-    q->greatest = INT64_MIN;
-    for (int64_t base_offset = 0;;) {
-        struct segment *s = segment_behind(p, base_offset, q->from);
-        if (!s)
-            return ST_NOT_FOUND;
-        base_offset = s->base_offset + 1;
-        enum status st = search_segment(p, s, q);
-        segment_unref(s);
-        if (st != ST_NOT_FOUND)
-            return st;
-    }
-}
-
-static enum status find_time(struct partition *p, int64_t from, int64_t timestamp_ms,
-                             int64_t *base_offset_out, struct store_read *out) {
-    *out = (struct store_read){0};
-    enum status st = partition_ensure_open(p);
-    if (st)
-        return st;
-    int64_t start = atomic_load(&p->start);
-    struct time_search q = {.from = from > start ? from : start, .timestamp_ms = timestamp_ms};
-    st = search(p, &q);
-    if (st == ST_NOT_FOUND && timestamp_ms == INT64_MAX && q.greatest != INT64_MIN) {
-        q.timestamp_ms = q.greatest;
-        st = search(p, &q);
-    }
-    if (st)
-        return st;
-    start = atomic_load(&p->start); /* the batch may begin before it */
-    st = partition_read(p, q.offset > start ? q.offset : start, 1, true, out);
-    if (!st && out->runs_count == 0) /* the start has moved to the end */
-        st = ST_NOT_FOUND;
-    if (!st)
-        *base_offset_out = q.offset;
-    return st;
-}
-
-/* A merge during the search can hide segments from the search, or remove the batch that was found. */
-enum status partition_find_time(struct partition *p, int64_t from, int64_t timestamp_ms,
-                                int64_t *base_offset_out, struct store_read *out) {
-    for (;;) {
-        const uint32_t merges_count = atomic_load(&p->merges_count);
-        enum status st = find_time(p, from, timestamp_ms, base_offset_out, out);
-        if (merges_count == atomic_load(&p->merges_count))
-            return st;
-        store_read_release(out);
-    }
 }

@@ -336,7 +336,7 @@ TEST(recovery_deletes_no_replaced_file_before_the_rename_is_synced) {
 }
 
 static enum status expire_sealed(struct log *l) {
-    return partition_retain(l->p, &(struct store_retention){-1, 1}, 0, &(int32_t){0});
+    return partition_retain(l->p, &(struct store_retention){.ms = -1, .bytes = 1}, 0, &(int32_t){0});
 }
 
 TEST(replaced_files_do_not_return_after_retention_has_removed_their_replacement) {

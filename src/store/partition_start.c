@@ -94,6 +94,18 @@ static enum status age_timestamp_of(struct partition *p, struct segment *s, int6
     return st;
 }
 
+/* Whether the segment's last append is too recent. One far in the future only shows a wrong clock of the host. */
+static bool has_recent_append(struct partition *p, struct segment *s, const struct store_retention *keep,
+                              int64_t now_wall_ms) {
+    int64_t ms = 0;
+    if (keep->appended_ms(p, atomic_load(&s->end_offset) - 1, &ms)) {
+        const enum status st = segment_written_ms(s, &ms);
+        if (st)
+            return st != ST_NOT_FOUND;
+    }
+    return ms >= now_wall_ms - keep->ms && ms - now_wall_ms <= keep->ms;
+}
+
 /* rest_bytes: of the later segments; -1: the segment is the active one, which a size never deletes. */
 static enum status has_expired(struct partition *p, struct segment *s, int64_t rest_bytes,
                                const struct store_retention *keep, int64_t now_wall_ms, bool *out) {
@@ -104,7 +116,8 @@ static enum status has_expired(struct partition *p, struct segment *s, int64_t r
         return ST_OK;
 
     const enum status st = age_timestamp_of(p, s, &ms);
-    *out = !st && ms < now_wall_ms - keep->ms;
+    *out = !st && ms < now_wall_ms - keep->ms &&
+           !(keep->appended_ms && has_recent_append(p, s, keep, now_wall_ms));
     return st;
 }
 
@@ -230,9 +243,9 @@ enum status partition_seal_all(struct partition *p, int64_t *end_out) {
     return st;
 }
 
-enum status partition_drop(struct partition *p, int32_t count, int32_t *segments_out) {
+/* With count -1, records that are appended in the meantime stay. */
+static enum status drop_oldest(struct partition *p, int64_t upto, int32_t count, int32_t *segments_out) {
     int32_t dropped = 0;
-    int64_t upto = INT64_MAX; /* records that are appended in the meantime stay */
     enum status st = partition_lock_front(p);
     struct reserve_use use = {.reserve = &p->env->reserve, .share = RESERVE_MOST};
     if (!st)
@@ -248,6 +261,15 @@ enum status partition_drop(struct partition *p, int32_t count, int32_t *segments
     if (segments_out)
         *segments_out = dropped;
     return atomic_load(&p->deleted) ? ST_NOT_FOUND : st;
+}
+
+enum status partition_drop(struct partition *p, int32_t count, int32_t *segments_out) {
+    return drop_oldest(p, INT64_MAX, count, segments_out);
+}
+
+enum status partition_drop_before(struct partition *p, int64_t offset, int32_t count, int32_t *segments_out) {
+    assert(count >= 0);
+    return drop_oldest(p, offset, count, segments_out);
 }
 
 static void start_path(const struct partition *p, int64_t start, char out[PARTITION_PATH_BYTES]) {

@@ -28,7 +28,7 @@ static struct log open_aging(const char *dir, int64_t segment_ms) {
 TEST(a_segment_is_sealed_when_its_first_batch_is_too_old_also_after_a_restart) {
     const char *dir = log_dir();
     int32_t dropped;
-    struct store_retention keep = {-1, -1};
+    struct store_retention keep = {.ms = -1, .bytes = -1};
     fixture_wall_ms = 1000000;
     struct log l = open_aging(dir, 1000);
     log_append_many(&l, 2, 10);

@@ -20,12 +20,25 @@ struct segment *segment_new(struct log_env *env, const char *folder, int64_t bas
     atomic_init(&s->refs, 1);
     atomic_init(&s->end_offset, base_offset);
     atomic_init(&s->max_timestamp, INT64_MIN);
+    s->formats.known_end = base_offset;
     return s;
 }
 
 struct segment *segment_ref(struct segment *s) {
     atomic_fetch_add(&s->refs, 1);
     return s;
+}
+
+void segment_note_format(struct segment *s, uint8_t format, int64_t first, int64_t end) {
+    assert(first >= s->base_offset && first < end);
+
+    struct format_span *span = &s->formats.spans[format == STORE_FORMAT_IGGY];
+    if (span->end == 0 || first < span->first)
+        span->first = first;
+    if (end > span->end)
+        span->end = end;
+    if (first == s->formats.known_end)
+        s->formats.known_end = end;
 }
 
 /* ---- open files, with idle_lock ---- */

@@ -42,6 +42,17 @@ struct log_env {
     struct idle_segments idle_sealed, idle_active;
 };
 
+/* The offsets from the first to after the last batch of a format. end 0: there is none. */
+struct format_span {
+    int64_t first, end;
+};
+
+/* Where a segment has batches of each format. No file says that, so appends and searches note it. */
+struct segment_formats {
+    int64_t known_end;           /* the spans include all batches before this offset */
+    struct format_span spans[2]; /* Kafka's and Iggy's */
+};
+
 struct segment {
     struct log_env *env;
     const char *folder; /* borrowed from the partition */
@@ -52,7 +63,8 @@ struct segment {
     _Atomic int64_t max_timestamp; /* INT64_MIN: no batch has one */
     /* Of the active segment: the positions before which it is synced, and before which it is journaled. */
     _Atomic int64_t synced_bytes, journaled_bytes;
-    _Atomic bool times_known; /* max_timestamp is set; for a sealed segment it is read when needed */
+    _Atomic bool times_known;       /* max_timestamp is set; for a sealed segment it is read when needed */
+    struct segment_formats formats; /* under the partition's lock */
     /*
      * Held while the files are opened, so no thread opens the path of a segment that is in use. Also held over
      * a sync, because the kernel reports a failure to only one of two syncs.
@@ -77,6 +89,9 @@ struct segment {
 struct segment *segment_new(struct log_env *env, const char *folder, int64_t base_offset) MUST_USE;
 struct segment *segment_ref(struct segment *s);
 void segment_unref(struct segment *s); /* takes NULL */
+
+/* With the partition's lock: note a batch with the offsets from `first` to before `end`. */
+void segment_note_format(struct segment *s, uint8_t format, int64_t first, int64_t end);
 
 void segment_path(const struct segment *s, enum file_kind file, char out[PARTITION_PATH_BYTES]);
 

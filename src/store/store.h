@@ -224,6 +224,9 @@ struct topic_appended topic_appended(const struct topic *t);
 void topic_add_read(struct topic *t, int64_t bytes);
 int64_t topic_read_bytes(const struct topic *t);
 
+/* The next one of `count` partitions, for writes that leave the choice to the server. It is 0 after a start. */
+uint32_t topic_next_turn(struct topic *t, uint32_t count);
+
 /* Whether a setting has exactly this value. Does not allocate. */
 bool topic_setting_is(const struct topic *t, const char *key, const char *value);
 /* Call fn for each setting with the topic locked. fn must be short, and must not call the store. */
@@ -451,10 +454,34 @@ uint32_t partition_merges_count(const struct partition *p);
 enum status partition_find_time(struct partition *p, int64_t from, int64_t timestamp_ms,
                                 int64_t *base_offset_out, struct store_read *out) MUST_USE;
 
+struct store_search {
+    int64_t from, to;     /* the batch ends after `from`, and begins before `to` */
+    int64_t timestamp_ms; /* its greatest timestamp is at least this; INT64_MIN: any */
+    uint8_t format;       /* STORE_FORMAT_*; 0: any */
+};
+/*
+ * As partition_find_time, with more conditions. No index has the formats, so a search for one reads the headers
+ * that an earlier run has written, once in each run. ST_AGAIN: it has read 64 MiB, and the next call continues.
+ */
+enum status partition_search(struct partition *p, const struct store_search *wanted, int64_t *base_offset_out,
+                             struct store_read *out) MUST_USE;
+
+/*
+ * An offset before which all batches of an open partition were written before wall_ms, according to the times of
+ * the files. A copy of the files can have other times.
+ */
+int64_t partition_written_since(struct partition *p, int64_t wall_ms);
+
 /* Negative: not limited. */
 struct store_retention {
     int64_t ms;    /* delete segments whose greatest timestamp is older */
     int64_t bytes; /* delete the oldest sealed segments while the others have at least this size */
+
+    /*
+     * Optional: when the batch with this offset was appended, by the wall clock. That time of a segment's last
+     * batch must then be older too. It may read the partition. After an error, the file's time counts.
+     */
+    enum status (*appended_ms)(struct partition *p, int64_t offset, int64_t *out);
 };
 /* Delete expired segments. Also seals an active segment that is too old, or whose records have all expired. */
 enum status partition_retain(struct partition *p, const struct store_retention *keep, int64_t now_wall_ms,
@@ -478,6 +505,10 @@ bool partition_retention_is_blocked(struct partition *p, int64_t expired_wall_ms
  * appends, nothing was deleted; ST_NOT_FOUND: deleted; ST_NO_SPACE, ST_NO_MEMORY: nothing was deleted.
  */
 enum status partition_drop(struct partition *p, int32_t count, int32_t *segments_out) MUST_USE;
+
+/* The same for a count of at least 0, but only segments whose records are all before the offset. */
+enum status partition_drop_before(struct partition *p, int64_t offset, int32_t count,
+                                  int32_t *segments_out) MUST_USE;
 
 /*
  * Move the start of the log to an offset, also within a segment or a batch; -1: to the end (Kafka's DeleteRecords, KIP-107). Records before it cannot be read

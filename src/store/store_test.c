@@ -319,7 +319,8 @@ TEST(a_deleted_topic_is_gone_for_all_who_hold_it_and_so_are_its_files) {
     CHECK_EQ(log_append(&l, 1, 10, 0), ST_NOT_FOUND);
     CHECK_EQ(partition_sync(l.p), ST_NOT_FOUND);
     CHECK_EQ(partition_open(l.p, NULL), ST_NOT_FOUND);
-    CHECK_EQ(partition_retain(l.p, &(struct store_retention){-1, -1}, 0, &dropped), ST_NOT_FOUND);
+    CHECK_EQ(partition_retain(l.p, &(struct store_retention){.ms = -1, .bytes = -1}, 0, &dropped),
+             ST_NOT_FOUND);
     CHECK_EQ(store_topic_delete(l.s, l.t), ST_NOT_FOUND);
     CHECK_EQ(store_topic_grow(l.s, l.t, 9), ST_NOT_FOUND);
     CHECK_EQ(set_all(l.s, l.t, NULL, 0), ST_NOT_FOUND);

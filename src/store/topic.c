@@ -94,6 +94,11 @@ void topic_add_read(struct topic *t, int64_t bytes) {
     atomic_fetch_add_explicit(&t->read_bytes, bytes, memory_order_relaxed);
 }
 
+uint32_t topic_next_turn(struct topic *t, uint32_t count) {
+    assert(count > 0);
+    return (uint32_t)(atomic_fetch_add_explicit(&t->turns_count, 1, memory_order_relaxed) % count);
+}
+
 int64_t topic_read_bytes(const struct topic *t) {
     return atomic_load(&t->read_bytes);
 }

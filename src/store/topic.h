@@ -50,6 +50,7 @@ struct topic {
     int32_t settings_count;
     _Atomic uint64_t settings_version;
     _Atomic int64_t appended_records, appended_bytes, read_bytes; /* since the start */
+    _Atomic uint64_t turns_count;                                 /* topic_next_turn */
     struct segment_limits segment_limits;                         /* from the settings */
     UT_hash_handle by_id, by_number;                              /* the registry's */
 };

@@ -145,7 +145,7 @@ TEST_COSTLY(a_kill_after_a_trim_does_not_bring_the_start_back) {
 
 /* What stands in the folder between two steps of a trim: the new start, with the old one and all segments still there. */
 TEST(a_kill_amid_a_trim_leaves_the_later_start_and_retention_removes_what_is_before_it) {
-    static const struct store_retention nothing = {-1, -1};
+    static const struct store_retention nothing = {.ms = -1, .bytes = -1};
     int32_t dropped;
     struct log l = filled_log();
     trim(&l, 5, 5);
@@ -245,7 +245,7 @@ TEST(a_failed_sync_leaves_the_start_where_it_was) {
 /* ---- beside other things that move the start ---- */
 
 TEST(retention_and_dropping_go_on_from_the_start_and_free_an_active_segment_that_is_all_before_it) {
-    static const struct store_retention nothing = {-1, -1}, least = {-1, 0};
+    static const struct store_retention nothing = {.ms = -1, .bytes = -1}, least = {.ms = -1, .bytes = 0};
     int32_t dropped;
     struct log l = filled_log();
     trim(&l, 14, 14);
@@ -275,7 +275,7 @@ TEST(retention_and_dropping_go_on_from_the_start_and_free_an_active_segment_that
 }
 
 TEST(what_retention_removed_is_durable_once_a_trim_was_told_of_it) {
-    static const struct store_retention least = {-1, 0};
+    static const struct store_retention least = {.ms = -1, .bytes = 0};
     int32_t dropped;
     int64_t start;
     struct log l = filled_log();
@@ -318,7 +318,7 @@ TEST(a_reader_may_finish_what_is_trimmed_away) {
 }
 
 TEST(what_is_before_the_start_is_read_by_its_own_call_until_it_is_removed) {
-    static const struct store_retention nothing = {-1, -1};
+    static const struct store_retention nothing = {.ms = -1, .bytes = -1};
     struct store_read r;
     int32_t dropped;
     struct log l = filled_log();

@@ -40,6 +40,10 @@ uint32_t embedded_stream_id(struct backend *backend) {
     return store_stream_by_name(b->store, b->stream, &stream) ? stream.id : BACKEND_NO_STREAM;
 }
 
+bool topic_is_kafkas(struct embedded *b, const struct topic *t) {
+    return topic_info(t)->stream_id == embedded_stream_id(&b->base);
+}
+
 enum status topic_may(struct embedded *b, const struct access_user *user, enum user_action action,
                       const struct topic *t) {
     if (!user)
@@ -47,7 +51,7 @@ enum status topic_may(struct embedded *b, const struct access_user *user, enum u
 
     /* An id can name a topic of another stream, for which no ACL holds. */
     const struct topic_info *info = topic_info(t);
-    struct str name = info->stream_id == embedded_stream_id(&b->base) ? info->name_str : STR_NULL;
+    struct str name = topic_is_kafkas(b, t) ? info->name_str : STR_NULL;
     return access_ask(user, &(struct question){action, info->stream_id, info->topic_id, name});
 }
 

@@ -561,9 +561,9 @@ TEST(retention_deletes_old_records_that_compaction_has_rewritten_with_new_ones) 
     CHECK_TEXT(letters(), "abx");
 
     int32_t dropped;
-    CHECK_EQ(
-        partition_retain(model.partition, &(struct store_retention){HOUR_MS, -1}, model.now_ms, &dropped),
-        ST_OK);
+    CHECK_EQ(partition_retain(model.partition, &(struct store_retention){.ms = HOUR_MS, .bytes = -1},
+                              model.now_ms, &dropped),
+             ST_OK);
     CHECK_EQ(partition_start(model.partition), 4);
     model_close();
 }

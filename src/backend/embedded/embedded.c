@@ -5,6 +5,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "backend/embedded/append_time.h"
 #include "backend/embedded/embedded_impl.h"
 #include "base/clock.h"
 #include "base/logging.h"
@@ -192,12 +193,15 @@ struct uuid embedded_cluster(const struct backend *backend) {
 
 /* ---- in the background ---- */
 
-/* Retention applies only to a topic with "delete" in its policy (D6-13). */
+/* Retention applies only to a topic with "delete" in its policy (D6-13). Iggy's streams count from the append (L-35). */
 static struct store_retention topic_retention(struct embedded *b, const struct topic *t) {
     const struct topic_rules rules = rules_of_topic(b, t);
-    return rules.deletes && !store_is_paused(b->store)
-               ? (struct store_retention){.ms = rules.retention_ms, .bytes = rules.retention_bytes}
-               : (struct store_retention){.ms = -1, .bytes = -1};
+    if (!rules.deletes || store_is_paused(b->store))
+        return (struct store_retention){.ms = -1, .bytes = -1};
+
+    return (struct store_retention){.ms = rules.retention_ms,
+                                    .bytes = rules.retention_bytes,
+                                    .appended_ms = topic_is_kafkas(b, t) ? NULL : append_time_at};
 }
 
 static void partition_upkeep(struct embedded *b, struct topic *t, struct partition *p, void *user) {

@@ -3,6 +3,7 @@
 #define BACKEND_EMBEDDED_EMBEDDED_H
 
 #include "backend/backend.h"
+#include "backend/topic_settings.h"
 #include "net/budget.h"
 #include "store/store.h"
 
@@ -44,6 +45,9 @@ const char *embedded_cluster_id(const struct backend *b);
 struct uuid embedded_cluster(const struct backend *b); /* topic ids are derived from it */
 struct store *embedded_store(struct backend *b);
 struct str embedded_stream(struct backend *b); /* the name of the stream with Kafka's topics */
+
+/* What applies to a topic of any stream now: its settings, and the defaults below them. Allowed on a loop. */
+struct topic_rules embedded_topic_rules(struct backend *b, const struct topic *t);
 
 /* Start the timers, and open all partitions in the background. After the loops have started. Any thread. */
 void embedded_start(struct backend *b);

@@ -308,6 +308,7 @@ struct backend_group_settings embedded_group_settings(struct backend *b, struct 
 enum status embedded_configured_groups(struct backend *b, struct arena *a, struct str **out,
                                        int32_t *count_out);
 uint32_t embedded_stream_id(struct backend *b);
+bool topic_is_kafkas(struct embedded *b, const struct topic *t); /* in the stream that Kafka clients see */
 void embedded_write_limits(const struct backend *b, FILE *to);
 void embedded_write_metrics(const struct backend *b, const struct access_user *user, FILE *to);
 

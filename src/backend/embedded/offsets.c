@@ -1,4 +1,5 @@
 /* Finding offsets, by time or at the ends of a partition. */
+#include "backend/embedded/append_time.h"
 #include "backend/embedded/convert.h"
 #include "backend/embedded/embedded_impl.h"
 #include "mapping/message_map.h"
@@ -81,47 +82,6 @@ static enum status offset_by_time(struct partition *p, struct backend_offset_par
     return st == ST_NOT_FOUND ? ST_OK : st; /* no record matches: offset -1 */
 }
 
-/* When Iggy clients see the batch as appended. */
-static uint64_t append_us(const struct any_batch *b) {
-    if (!b->is_kafka)
-        return b->iggy.base_timestamp_us;
-    int64_t ms = b->kafka.max_timestamp > 0 ? b->kafka.max_timestamp : 0;
-    return ms < INT64_MAX / 1000 ? (uint64_t)ms * 1000 : UINT64_MAX;
-}
-
-/* The header of the first batch with a record from offset on. Its body is not valid. */
-static enum status header_from(struct partition *p, int64_t offset, struct any_batch *out) {
-    struct store_read data = {0};
-    enum status st = gaps_read(p, offset, 0, true, true, &data);
-    if (!st)
-        st = data.runs_count > 0 ? any_batch_read_stored(data.runs[0].bytes, data.runs[0].format, out)
-                                 : ST_CORRUPT;
-    store_read_release(&data);
-    return st;
-}
-
-/* Binary search, because append times ascend. Kafka batches store none, so theirs may be slightly out of order. */
-static enum status offset_by_append(struct partition *p, struct backend_offset_part *part) {
-    int64_t start = partition_start(p), low = start, high = partition_end(p);
-    part->timestamp_ms = -1;
-    while (low < high) {
-        struct any_batch b;
-        int64_t middle = low + (high - low) / 2;
-        enum status st = header_from(p, middle, &b);
-        if (st)
-            return st;
-        if (append_us(&b) >= part->append_us) {
-            part->offset = b.base_offset;
-            high = b.base_offset < middle ? b.base_offset : middle; /* the middle may be in a gap */
-        } else {
-            low = b.next_offset;
-        }
-    }
-    if (part->offset >= 0 && part->offset < start) /* the log starts within that batch */
-        part->offset = start;
-    return ST_OK;
-}
-
 static enum status offset_by_count(struct partition *p, bool has_gaps, struct backend_offset_part *part) {
     if (has_gaps)
         return gaps_find_last(p, part->count, &part->offset);
@@ -132,7 +92,7 @@ static enum status offset_by_count(struct partition *p, bool has_gaps, struct ba
 }
 
 static enum status part_find(struct embedded *b, const struct topic *t, struct partition *p,
-                             struct backend_offset_part *part) {
+                             int64_t deadline_ms, struct backend_offset_part *part) {
     enum status st = partition_open(p, NULL);
     if (st && st != ST_CORRUPT)
         return st;
@@ -151,7 +111,8 @@ static enum status part_find(struct embedded *b, const struct topic *t, struct p
     case OFFSET_BY_COUNT:
         return offset_by_count(p, rules_of_topic(b, t).compacts, part);
     case OFFSET_BY_APPEND:
-        return offset_by_append(p, part);
+        part->timestamp_ms = -1;
+        return append_time_find(b, p, part->append_us, deadline_ms, &part->offset);
     }
     return ST_INVALID;
 }
@@ -164,7 +125,7 @@ static void offsets_run(struct embedded *b, void *user) {
         part->offset = -1;
         struct topic *t = part->status ? NULL : part_topic(b, call->user, ACTION_DESCRIBE_TOPIC, part, &p);
         if (t)
-            part->status = part_find(b, t, p, part);
+            part->status = part_find(b, t, p, call->deadline_ms, part);
         if (t && !part->status)
             part->leader_epoch = partition_epoch_at(p, part->offset);
         if (t && part->status == ST_CORRUPT)

@@ -52,14 +52,19 @@ struct topic_rules rules_of_topic(struct embedded *b, const struct topic *t) {
     struct topic_rules rules = rules_of_options(&b->settings);
 
     /* Kafka clients do not see other streams, so their defaults must not delete records there. */
-    if (topic_info(t)->stream_id == embedded_stream_id(&b->base)) {
-        pthread_mutex_lock(&b->defaults.lock);
+    const bool is_kafkas = topic_is_kafkas(b, t);
+    pthread_mutex_lock(&b->defaults.lock);
+    if (is_kafkas)
         rules = b->defaults.rules;
-        pthread_mutex_unlock(&b->defaults.lock);
-    }
+    rules.segment_bytes = b->defaults.rules.segment_bytes; /* the store has one default */
+    pthread_mutex_unlock(&b->defaults.lock);
 
     topic_settings_each(t, rule_set, &rules);
     return rules;
+}
+
+struct topic_rules embedded_topic_rules(struct backend *b, const struct topic *t) {
+    return rules_of_topic(embedded_of(b), t);
 }
 
 uint64_t rules_version(const struct embedded *b, const struct topic *t) {

@@ -1,0 +1,22 @@
+/*
+ * The time at which Iggy clients see a batch as appended. An Iggy batch stores it. A Kafka batch does not, and
+ * shows its greatest timestamp instead. The calls need an open partition, and block.
+ */
+#ifndef BACKEND_EMBEDDED_APPEND_TIME_H
+#define BACKEND_EMBEDDED_APPEND_TIME_H
+
+#include "store/store.h"
+
+struct embedded;
+
+/*
+ * The offset of the first batch whose time is at least wall_us, or the log's start if that is later (L-44).
+ * -1: there is none. ST_TIMED_OUT: the monotonic deadline_ms has passed, or the broker stops; a repeated search
+ * continues. Others as partition_read.
+ */
+enum status append_time_find(struct embedded *b, struct partition *p, uint64_t wall_us, int64_t deadline_ms,
+                             int64_t *offset_out) MUST_USE;
+
+/* The time of the batch with this offset, for store_retention.appended_ms. Statuses as partition_read. */
+enum status append_time_at(struct partition *p, int64_t offset, int64_t *wall_ms_out) MUST_USE;
+#endif
