@@ -399,6 +399,8 @@ void command_run(struct command *cmd) {
         command_ping(cmd);
     else if (cmd->type && cmd->type->code == IGGY_CMD_bind_session)
         command_bind_session(cmd);
+    else if (!logged_in && cmd->type && cmd->type->code == IGGY_CMD_logout) /* SDKs send one before a login */
+        command_answer(cmd, 0, NULL);
     else if (!logged_in && by_code)
         command_refuse_early(cmd, IGGY_ERR_UNAUTHENTICATED);
     else if (!logged_in)

@@ -1,5 +1,6 @@
 #include "iggy_server/describe.h"
 
+#include "backend/embedded/embedded.h"
 #include "base/mem.h"
 #include "iggy/tlv.h"
 #include "iggy_server/topic_options.h"
@@ -26,7 +27,12 @@ enum status describe_topic(struct command *cmd, struct topic *t, struct iggy_top
         .name = info->name_str,
     };
     add_topic_size(t, &out->size_bytes, &out->messages_count);
-    return topic_options_show(t, cmd->version, &cmd->arena, out);
+    return describe_topic_options(cmd, t, out);
+}
+
+enum status describe_topic_options(struct command *cmd, const struct topic *t, struct iggy_topic *out) {
+    const struct topic_rules rules = embedded_topic_rules(cmd->server->settings.backend, t);
+    return topic_options_show(t, &rules, cmd->version, &cmd->arena, out);
 }
 
 enum status describe_topics(struct command *cmd, struct topic *const *topics, int32_t count,
@@ -55,7 +61,8 @@ enum status describe_partitions(struct command *cmd, uint32_t count, struct iggy
         if (!p)
             continue;
         int64_t end = partition_end(p);
-        partitions[i].segments_count = (uint32_t)partition_segments_count(p);
+        const int32_t segments_count = partition_segments_count(p); /* the first append creates a file */
+        partitions[i].segments_count = segments_count > 0 ? (uint32_t)segments_count : 1;
         partitions[i].current_offset = end > 0 ? (uint64_t)end - 1 : 0;
         add_size(p, &partitions[i].size_bytes, &partitions[i].messages_count);
     }

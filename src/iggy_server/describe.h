@@ -8,6 +8,9 @@
 enum status describe_topic(struct command *cmd, struct topic *t, struct iggy_topic *out) MUST_USE;
 enum status describe_topics(struct command *cmd, struct topic *const *topics, int32_t count,
                             struct iggy_topic **out) MUST_USE;
+/* Only the fields with options. out has its partitions_count. */
+enum status describe_topic_options(struct command *cmd, const struct topic *t,
+                                   struct iggy_topic *out) MUST_USE;
 /* Of cmd->topic. */
 enum status describe_partitions(struct command *cmd, uint32_t count, struct iggy_partition **out) MUST_USE;
 /* topics: all of the stream. */

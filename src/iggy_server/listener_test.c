@@ -411,6 +411,7 @@ TEST(a_logout_ends_the_session_and_not_the_connection) {
     CHECK_EQ(p.body.len, 0);
     CHECK_EQ(p.h.reply.operation, 3);
     CHECK_EQ(peer_call(&p, IGGY_CMD_get_me, NULL, NULL), IGGY_ERR_UNAUTHENTICATED);
+    CHECK_EQ(peer_call(&p, IGGY_CMD_logout, NULL, NULL), 0);
     p.id.b[5] = 9;
     peer_log_in(&p);
     CHECK_EQ(peer_call(&p, IGGY_CMD_get_me, NULL, NULL), 0);

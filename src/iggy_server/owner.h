@@ -16,4 +16,9 @@ static inline struct str offset_owner(char buffer[OFFSET_OWNER_BYTES], uint8_t c
     int len = snprintf(buffer, OFFSET_OWNER_BYTES, "%c%u", kind, (unsigned)number);
     return (struct str){buffer, len};
 }
+
+/* Whether the owner is an Iggy consumer or group. The others are external groups, and Kafka's. */
+static inline bool offset_owner_polls(struct str owner) {
+    return owner.len > 1 && owner.len < OFFSET_OWNER_BYTES && (owner.ptr[0] == 'c' || owner.ptr[0] == 'g');
+}
 #endif

@@ -32,7 +32,6 @@ struct iggy_server {
     struct iggy_u128 changes_log; /* random id of the store's list of changes, which begins with each start */
     _Atomic uint64_t metadata_op; /* counts metadata changes: "op" and "commit" of responses */
     _Atomic uint32_t next_client; /* connection number */
-    _Atomic uint32_t balanced;    /* round robin of sends that leave the partition to the server */
     int64_t memory_bytes;         /* of settings.budget */
     struct records_memory polls;  /* of poll responses: half as much as settings.budget */
     _Atomic bool stopping;

@@ -2,14 +2,17 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "iggy/errors.h"
+#include "iggy_server/option_units.h"
 #include "iggy_server/options.h"
 
 #define PREFIX          "iggy."
 #define RETENTION_MS    "retention.ms"
 #define RETENTION_BYTES "retention.bytes"
 #define TOPIC_SIZE      PREFIX "max_topic_size"
+#define EXACT_EXPIRY    PREFIX "message_expiry"
 #define SEGMENT_BYTES   "segment.bytes"
 #define SECTOR_BYTES    512 /* segment_size is a multiple of this */
 #define KEY_BYTES       64
@@ -70,71 +73,22 @@ void topic_settings_load(struct topic_settings *s, struct arena *a, const struct
         topic_settings_each(t, load_one, s);
 }
 
-/* ---- values with units ---- */
-
-struct unit {
-    const char *name;
-    uint64_t factor;
-};
-
-/* clang-format off */
-static const struct unit time_units[] = { /* microseconds */
-    {"us", 1}, {"ms", 1000}, {"s", 1000000}, {"sec", 1000000}, {"second", 1000000},
-    {"m", 60000000}, {"min", 60000000}, {"minute", 60000000}, {"h", 3600000000u}, {"hour", 3600000000u},
-    {"d", 86400000000u}, {"day", 86400000000u}, {"w", 604800000000u}, {"week", 604800000000u}, {NULL, 0}};
-static const struct unit size_units[] = { /* bytes */
-    {"b", 1}, {"kb", 1000}, {"mb", 1000000}, {"gb", 1000000000}, {"tb", 1000000000000u},
-    {"kib", 1024}, {"mib", 1048576}, {"gib", 1073741824}, {"tib", 1099511627776u}, {NULL, 0}};
-/* clang-format on */
-
-/* In any case, and with a plural s after names of at least 3 letters. */
-static const struct unit *unit_find(const struct unit *units, const char *name, size_t len) {
-    for (const struct unit *u = units; u->name; u++) {
-        size_t own = strlen(u->name);
-        bool plural = len == own + 1 && own > 2 && (name[own] == 's' || name[own] == 'S');
-        if ((len == own || plural) && strncasecmp(u->name, name, own) == 0)
-            return u;
-    }
-    return NULL;
-}
-
-/* "7 days", "1h 30m", "1 GiB". */
-static bool units_parse(const struct unit *units, const char *text, uint64_t *out) {
-    const char *at = text + strspn(text, " ");
-    *out = 0;
-    while (*at) {
-        char *end;
-        if (*at < '0' || *at > '9')
-            return false;
-        uint64_t n = strtoull(at, &end, 10);
-        const char *name = end + strspn(end, " ");
-        size_t len = strcspn(name, " 0123456789");
-        const struct unit *unit = unit_find(units, name, len);
-        if (!unit || __builtin_mul_overflow(n, unit->factor, &n) || __builtin_add_overflow(*out, n, out))
-            return false;
-        at = name + len + strspn(name + len, " ");
-    }
-    return at != text;
-}
+/* ---- values ---- */
 
 static bool number_parse(const struct option *o, const struct tlv_entry *e, uint64_t *out) {
-    bool is_time = is(o, "message_expiry");
-    bool is_size =
-        is(o, "max_topic_size") || is(o, "segment_size") || is(o, "size_of_messages_required_to_save");
+    const bool is_time = is(o, "message_expiry"), is_limit = is(o, "max_topic_size");
+    const bool is_size = is_limit || is(o, "segment_size") || is(o, "size_of_messages_required_to_save");
+    const struct str text = {(const char *)e->value.ptr, e->value.len};
     const struct option any = {.kind = o->kind};
-    if (option_number(o, e, out) || (is(o, "segment_size") && option_number(&any, e, out) && *out == 0))
-        return true;
-    if (e->value_kind != TLV_STRING || (!is_time && !is_size))
-        return false;
-    char text[TLV_FIELD_BYTES_MAX + 1];
-    snprintf(text, sizeof text, "%.*s", (int)e->value.len, (const char *)e->value.ptr);
-    if (strcmp(text, "never_expire") == 0 || strcmp(text, "unlimited") == 0)
-        *out = IGGY_NEVER;
-    else if (strcmp(text, "server_default") == 0)
-        *out = 0;
-    else if (!units_parse(is_time ? time_units : size_units, text, out))
-        return false;
-    return o->most == 0 || (*out == 0 && is(o, "segment_size")) || (*out >= o->least && *out <= o->most);
+
+    bool is_number = option_number(&any, e, out);
+    if (!is_number && e->value_kind == TLV_STRING && is_time)
+        is_number = option_expiry_us(text, out);
+    if (!is_number && e->value_kind == TLV_STRING && is_size)
+        is_number = is_limit ? option_limit_bytes(text, out) : option_bytes(text, out);
+
+    return is_number &&
+           (o->most == 0 || (*out == 0 && is(o, "segment_size")) || (*out >= o->least && *out <= o->most));
 }
 
 /* ---- changing ---- */
@@ -147,13 +101,21 @@ static void setting_key(char out[KEY_BYTES], const struct option *o) {
         snprintf(out, KEY_BYTES, PREFIX "%.*s", (int)o->key.len, o->key.ptr);
 }
 
+static uint64_t expiry_ms(uint64_t us) {
+    return us / 1000 + (us % 1000 != 0);
+}
+
 static void put_expiry(struct topic_settings *s, uint64_t us) {
+    setting_remove(s, EXACT_EXPIRY);
+    if (us != IGGY_NEVER && us % 1000 != 0)
+        setting_put_number(s, EXACT_EXPIRY, us);
+
     if (us == 0)
         setting_remove(s, RETENTION_MS);
     else if (us == IGGY_NEVER)
         setting_put(s, RETENTION_MS, "-1");
     else
-        setting_put_number(s, RETENTION_MS, us / 1000 + (us % 1000 != 0));
+        setting_put_number(s, RETENTION_MS, expiry_ms(us));
 }
 
 /* The part of max_topic_size that one partition may use. */
@@ -174,6 +136,17 @@ static void put_size(struct topic_settings *s, uint64_t size, uint32_t partition
     }
 }
 
+/* A name in any case, or its number as in a topic's field. NULL: neither. */
+static const char *compression_name(const struct tlv_entry *e) {
+    static const char *const names[] = {"none", "gzip"};
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (e->value_kind == TLV_U8 ? e->value.ptr[0] == i + 1
+                                    : e->value_kind == TLV_STRING && e->value.len == 4 &&
+                                          strncasecmp((const char *)e->value.ptr, names[i], 4) == 0)
+            return names[i];
+    return NULL;
+}
+
 /* One option of the client. 0; 2014, 2018, 4042. */
 static uint32_t option_apply(struct topic_settings *s, struct topic_patch *patch, const struct tlv_entry *e,
                              bool *changes) {
@@ -190,6 +163,10 @@ static uint32_t option_apply(struct topic_settings *s, struct topic_patch *patch
     setting_key(key, o);
     if (is(o, "name"))
         return option_text(o, e, &patch->name) ? 0 : IGGY_ERR_INVALID_TOPIC_NAME;
+    if (is(o, "compression_algorithm") && compression_name(e)) {
+        setting_put(s, key, compression_name(e));
+        return 0;
+    }
     if (o->kind == TLV_STRING) {
         if (!option_text(o, e, &text))
             return IGGY_ERR_INVALID_OPTION_VALUE;
@@ -204,7 +181,8 @@ static uint32_t option_apply(struct topic_settings *s, struct topic_patch *patch
         put_expiry(s, n);
     else if (is(o, "max_topic_size"))
         put_size(s, n, patch->partitions_count);
-    else if (is(o, "segment_size") && n == 0) /* the server's default */
+    else if (n == 0 &&
+             (is(o, "segment_size") || is(o, "size_of_messages_required_to_save"))) /* the server's default */
         setting_remove(s, key);
     else
         setting_put_number(s, key, n);
@@ -247,33 +225,46 @@ uint32_t topic_settings_apply(struct topic_settings *s, struct topic_patch *patc
 
 /* ---- showing ---- */
 
-/* Reads the value of an option. False: no client has set it, and the outputs are unchanged. */
-static bool option_value(const struct topic_settings *s, uint32_t partitions_count, const struct option *o,
-                         const char **text_out, uint64_t *number_out) {
+static uint64_t applied_expiry_us(const struct topic_settings *s, const struct topic_rules *rules) {
+    const uint64_t ms = (uint64_t)rules->retention_ms, exact = setting_number(s, EXACT_EXPIRY, 0);
+    if (!rules->deletes || rules->retention_ms < 0 || ms > IGGY_NEVER / 1000)
+        return IGGY_NEVER;
+    return exact > 0 && expiry_ms(exact) == ms ? exact : ms > 0 ? ms * 1000 : 1; /* 0 is the default */
+}
+
+static uint64_t applied_size(const struct topic_settings *s, const struct topic_rules *rules,
+                             uint32_t partitions_count) {
+    const uint64_t share = (uint64_t)rules->retention_bytes, exact = setting_number(s, TOPIC_SIZE, 0);
+    uint64_t size = 0;
+    if (!rules->deletes || rules->retention_bytes < 0 ||
+        __builtin_mul_overflow(share, partitions_count > 0 ? partitions_count : 1, &size))
+        return IGGY_NEVER;
+    return exact > 0 && partition_share(exact, partitions_count) == share ? exact : size > 0 ? size : 1;
+}
+
+/* Reads the value that applies, unless it is the option's standard. Returns whether a client has set it. */
+static bool option_value(const struct topic_settings *s, const struct topic_rules *rules,
+                         uint32_t partitions_count, const struct option *o, const char **text_out,
+                         uint64_t *number_out) {
+    if (is(o, "message_expiry")) {
+        *number_out = applied_expiry_us(s, rules);
+        return setting_find(s, RETENTION_MS);
+    }
+    if (is(o, "max_topic_size")) {
+        *number_out = applied_size(s, rules, partitions_count);
+        return setting_find(s, RETENTION_BYTES);
+    }
+
     char key[KEY_BYTES];
     setting_key(key, o);
     const struct store_setting *found = setting_find(s, key);
-    const struct store_setting *ms = setting_find(s, RETENTION_MS), *bytes = setting_find(s, RETENTION_BYTES);
-    if (is(o, "message_expiry") && ms) {
-        int64_t n = strtoll(ms->value, NULL, 10);
-        *number_out = n < 0 || n > INT64_MAX / 1000 ? IGGY_NEVER : (uint64_t)n * 1000;
-    } else if (is(o, "max_topic_size") && bytes) {
-        int64_t n = strtoll(bytes->value, NULL, 10);
-        uint64_t exact = found ? strtoull(found->value, NULL, 10) : 0;
-        bool is_exact = found && partition_share(exact, partitions_count) == (uint64_t)n;
-        if (n < 0 ||
-            __builtin_mul_overflow((uint64_t)n, partitions_count > 0 ? partitions_count : 1, number_out))
-            *number_out = IGGY_NEVER;
-        else if (is_exact)
-            *number_out = exact;
-    } else if (found && !is(o, "message_expiry") && !is(o, "max_topic_size")) {
+    if (found)
         *number_out = strtoull(found->value, NULL, 10);
-        if (found->value[0])
-            *text_out = found->value;
-    } else {
-        return false;
-    }
-    return true;
+    else if (is(o, "segment_size"))
+        *number_out = (uint64_t)rules->segment_bytes;
+    if (found && found->value[0])
+        *text_out = found->value;
+    return found;
 }
 
 struct shown {
@@ -282,8 +273,8 @@ struct shown {
     bool is_set;       /* by a client */
 };
 
-enum status topic_options_show(const struct topic *t, uint32_t version, struct arena *a,
-                               struct iggy_topic *out) {
+enum status topic_options_show(const struct topic *t, const struct topic_rules *rules, uint32_t version,
+                               struct arena *a, struct iggy_topic *out) {
     struct topic_settings s;
     struct shown shown[SHOWN_MAX];
     size_t all_count, count = 0, bytes = 0;
@@ -296,7 +287,7 @@ enum status topic_options_show(const struct topic *t, uint32_t version, struct a
         const char *text = o->text.ptr;
         uint64_t number = o->number;
         struct shown *show = &shown[count++];
-        show->is_set = option_value(&s, out->partitions_count, o, &text, &number);
+        show->is_set = option_value(&s, rules, out->partitions_count, o, &text, &number);
         show->entry = (struct tlv_entry){
             .key_kind = TLV_STRING, .value_kind = o->kind, .key = {(const uint8_t *)o->key.ptr, o->key.len}};
         if (o->kind == TLV_STRING)

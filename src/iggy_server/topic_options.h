@@ -2,12 +2,13 @@
  * The options of a topic as Iggy clients see them, and as the store keeps them: settings with a key and a value, both text.
  *
  * Options that the log obeys are kept under Kafka's names, so that both kinds of clients see the same values: segment_size as segment.bytes,
- * message_expiry as retention.ms (rounded up), and max_topic_size as retention.bytes, divided by the number of partitions. The exact size is kept
- * as iggy.max_topic_size, and is ignored after a Kafka client has changed retention.bytes. Other options are kept as iggy.KEY.
+ * message_expiry as retention.ms (rounded up), and max_topic_size as retention.bytes, divided by the number of partitions. The exact values are kept
+ * as iggy.message_expiry and iggy.max_topic_size, and are ignored after a Kafka client has changed the setting. Other options are kept as iggy.KEY.
  */
 #ifndef IGGY_SERVER_TOPIC_OPTIONS_H
 #define IGGY_SERVER_TOPIC_OPTIONS_H
 
+#include "backend/topic_settings.h"
 #include "base/arena.h"
 #include "iggy/message.h"
 #include "store/store.h"
@@ -40,7 +41,7 @@ void topic_settings_load(struct topic_settings *s, struct arena *a, const struct
  */
 uint32_t topic_settings_apply(struct topic_settings *s, struct topic_patch *patch);
 
-/* Fills in the fields of a topic that show its options. They are in the arena. ST_NO_MEMORY. */
-enum status topic_options_show(const struct topic *t, uint32_t version, struct arena *a,
-                               struct iggy_topic *out) MUST_USE;
+/* Fills in the fields of a topic that show its options, with the values that apply. They are in the arena. ST_NO_MEMORY. */
+enum status topic_options_show(const struct topic *t, const struct topic_rules *rules, uint32_t version,
+                               struct arena *a, struct iggy_topic *out) MUST_USE;
 #endif

@@ -205,6 +205,16 @@ TEST(a_new_name_is_a_text) {
     fixture_close(&f);
 }
 
+static void rule_set(void *rules, const char *key, const char *value) {
+    topic_rules_set(rules, str_of(key), str_of(value));
+}
+
+static enum status show(struct fixture *f, uint32_t version, struct iggy_topic *out) {
+    struct topic_rules rules = topic_rules_standard();
+    topic_settings_each(f->topic, rule_set, &rules);
+    return topic_options_show(f->topic, &rules, version, &f->arena, out);
+}
+
 static uint64_t shown_number(struct bytes options, const char *key) {
     struct tlv_entry e;
     uint64_t n = 12345;
@@ -224,7 +234,7 @@ TEST(what_was_set_is_shown_and_the_rest_with_its_defaults) {
     add_text("compression_algorithm", "gzip");
     CHECK_EQ(apply(&f, IGGY_0_11, true), 0);
     CHECK_EQ(set_all(&f, f.settings.items, f.settings.count), ST_OK);
-    CHECK_EQ(topic_options_show(f.topic, IGGY_0_11, &f.arena, &shown), ST_OK);
+    CHECK_EQ(show(&f, IGGY_0_11, &shown), ST_OK);
     CHECK_EQ(shown.message_expiry_us, 604800000000);
     CHECK_EQ(shown.max_topic_size, 5000000000);
     CHECK_EQ(shown.compression, 2);
@@ -245,8 +255,37 @@ TEST(what_kafka_sets_is_what_iggy_shows) {
     char ms_key[] = "retention.ms", ms[] = "60000", bytes_key[] = "retention.bytes", bytes[] = "1000000000";
     struct store_setting settings[] = {{ms_key, ms}, {bytes_key, bytes}};
     CHECK_EQ(set_all(&f, settings, 2), ST_OK);
-    CHECK_EQ(topic_options_show(f.topic, IGGY_0_12_2, &f.arena, &shown), ST_OK);
+    CHECK_EQ(show(&f, IGGY_0_12_2, &shown), ST_OK);
     CHECK_EQ(shown_number(shown.options, "message_expiry"), 60000000);
     CHECK_EQ(shown_number(shown.options, "max_topic_size"), 3000000000);
+    fixture_close(&f);
+}
+
+TEST(an_exact_expiry_is_shown_until_a_kafka_client_changes_it) {
+    struct fixture f;
+    struct iggy_topic shown = {.partitions_count = 3};
+    fixture_open(&f);
+    add_u64("message_expiry", 1001);
+    CHECK_EQ(apply(&f, IGGY_0_11, true), 0);
+    CHECK_EQ(set_all(&f, f.settings.items, f.settings.count), ST_OK);
+    CHECK_EQ(show(&f, IGGY_0_11, &shown), ST_OK);
+    CHECK_EQ(shown.message_expiry_us, 1001);
+
+    struct store_setting changed[] = {{"iggy.message_expiry", "1001"}, {"retention.ms", "5"}};
+    CHECK_EQ(set_all(&f, changed, 2), ST_OK);
+    CHECK_EQ(show(&f, IGGY_0_11, &shown), ST_OK);
+    CHECK_EQ(shown.message_expiry_us, 5000);
+    fixture_close(&f);
+}
+
+TEST(a_topic_that_only_compacts_shows_no_limits) { /* L-34 */
+    struct fixture f;
+    struct iggy_topic shown = {.partitions_count = 3};
+    struct store_setting settings[] = {
+        {"cleanup.policy", "compact"}, {"retention.ms", "5"}, {"retention.bytes", "5"}};
+    fixture_open(&f);
+    CHECK_EQ(set_all(&f, settings, 3), ST_OK);
+    CHECK_EQ(show(&f, IGGY_0_11, &shown), ST_OK);
+    CHECK(shown.message_expiry_us == IGGY_NEVER && shown.max_topic_size == IGGY_NEVER);
     fixture_close(&f);
 }

@@ -370,8 +370,17 @@ static enum status set_locked(struct offsets *o, const struct store_offset *offs
     return ST_OK;
 }
 
-enum status offsets_set(struct offsets *o, const struct store_offset *offsets, int32_t count,
-                        enum reserve_share share) {
+/* With write_lock: whether the stored offset is at least this one. */
+static bool is_reached(const struct offsets *o, const struct store_offset *offset) {
+    const struct offset_owner *owner = offset_table_owner(&o->table, offset->owner);
+    const struct offset_node *n = owner ? offset_owner_find(owner, &offset->topic, offset->partition) : NULL;
+    return n && n->offset >= offset->offset;
+}
+
+static enum status set_or_advance(struct offsets *o, const struct store_offset *offsets, int32_t count,
+                                  enum reserve_share share, bool only_ahead) {
+    assert(!only_ahead || count == 1);
+
     struct offsets_entry e = {0};
     if (count <= 0)
         return count == 0 ? ST_OK : ST_INVALID;
@@ -379,7 +388,7 @@ enum status offsets_set(struct offsets *o, const struct store_offset *offsets, i
     enum status st = pending ? prepare_nodes(offsets, count, pending, &e) : ST_NO_MEMORY;
     if (!st) {
         pthread_mutex_lock(&o->write_lock);
-        st = set_locked(o, offsets, count, pending, &e, share);
+        st = only_ahead && is_reached(o, offsets) ? ST_OK : set_locked(o, offsets, count, pending, &e, share);
         unlock_change(o);
     }
     for (int32_t i = 0; pending && i < count; i++)
@@ -387,6 +396,15 @@ enum status offsets_set(struct offsets *o, const struct store_offset *offsets, i
     mem_free(pending);
     offsets_entry_release(&e);
     return st;
+}
+
+enum status offsets_set(struct offsets *o, const struct store_offset *offsets, int32_t count,
+                        enum reserve_share share) {
+    return set_or_advance(o, offsets, count, share, false);
+}
+
+enum status store_offset_advance(struct store *s, const struct store_offset *offset) {
+    return set_or_advance(s->offsets, offset, 1, RESERVE_HALF, true);
 }
 
 enum status store_offsets_set(struct store *s, const struct store_offset *offsets, int32_t count) {
@@ -581,15 +599,22 @@ enum status store_offsets_each(struct store *s, struct str owner,
     return st;
 }
 
-enum status store_offsets_owners(struct store *s, enum status (*fn)(void *, struct str owner), void *user) {
+enum status store_offsets_owners_in(struct store *s, const struct uuid *topic,
+                                    enum status (*fn)(void *, struct str owner), void *user) {
     struct offsets *o = s->offsets;
+    const struct offset_match m = {STR_NULL, topic, 0, INT32_MAX};
     enum status st = ST_OK;
+
     pthread_rwlock_rdlock(&o->lock);
     for (const struct offset_owner *at = o->table.owners; !st && at; at = at->hh.next)
-        if (at->root) /* otherwise a change is being prepared */
+        if (at->root && (!topic || offset_owner_has(at, &m))) /* without a root, a change is being prepared */
             st = fn(user, (struct str){at->name, at->name_len});
     pthread_rwlock_unlock(&o->lock);
     return st;
+}
+
+enum status store_offsets_owners(struct store *s, enum status (*fn)(void *, struct str owner), void *user) {
+    return store_offsets_owners_in(s, NULL, fn, user);
 }
 
 int64_t store_offsets_cut_bytes(const struct store *s) {

@@ -24,6 +24,9 @@ enum status store_offset_check(const struct store *s, struct partition *p, struc
  */
 enum status store_offsets_set(struct store *s, const struct store_offset *offsets, int32_t count) MUST_USE;
 
+/* The same for one offset, but nothing changes if the stored one is at least as large. */
+enum status store_offset_advance(struct store *s, const struct store_offset *offset) MUST_USE;
+
 /*
  * Raise committed_ms of an owner's offsets to wall_ms, as one change that overwrites no concurrent one.
  * *count_out: how many were older. The rest is as for store_offsets_set.
@@ -59,6 +62,10 @@ enum status store_offsets_each(struct store *s, struct str owner,
 /* The same for the name of each owner that has offsets, in no order. */
 enum status store_offsets_owners(struct store *s, enum status (*fn)(void *, struct str owner),
                                  void *user) MUST_USE;
+
+/* The same for the owners with an offset in this topic. NULL: in any. */
+enum status store_offsets_owners_in(struct store *s, const struct uuid *topic,
+                                    enum status (*fn)(void *, struct str owner), void *user) MUST_USE;
 
 /*
  * Remove one offset, all of an owner (topic NULL), or all of a topic (owner.len -1). partition -1: all partitions. Deleting or shrinking a topic does this as well.

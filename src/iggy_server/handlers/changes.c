@@ -8,7 +8,6 @@
 #include "base/mem.h"
 #include "iggy/codec.h"
 #include "iggy_server/describe.h"
-#include "iggy_server/topic_options.h"
 
 #define GROUP_BIT(group) (1u << ((group)-1))
 #define GROUPS_SERVED \
@@ -72,9 +71,9 @@ static struct bytes stream_body(struct command *cmd, const struct stream_info *i
 static struct bytes topic_change_body(struct command *cmd, const struct store_change *c,
                                       const struct iggy_topic_key *key) {
     struct topic *t = store_topic_by_number(cmd->server->settings.store, c->stream_id, c->topic_id);
-    struct iggy_topic shown = {.options = {NULL, 0}};
+    struct iggy_topic shown = {.partitions_count = (uint32_t)c->partitions_count};
     bool known = t && topic_settings_version(t) == c->settings_version;
-    enum status st = known ? topic_options_show(t, cmd->version, &cmd->arena, &shown) : ST_OK;
+    enum status st = known ? describe_topic_options(cmd, t, &shown) : ST_OK;
     topic_unref(t);
     const struct iggy_topic_change body = {
         .key = *key,

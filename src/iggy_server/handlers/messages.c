@@ -4,7 +4,7 @@
  *   command_send_messages -> [large batch: work pool] send_check -> sends_continue: backend_append -> send_on_stored
  *
  * The backend gets the batches of a connection in the order of arrival. It writes partition, offset and append time into the received frame.
- * A response means that the batch is written; with the topic option durability=persisted, that it is on stable storage.
+ * A response means that the batch is written; with the topic option durability=persisted or enforce_fsync, that it is on stable storage.
  */
 #include "iggy/batch.h"
 #include "iggy_server/client.h"
@@ -35,7 +35,7 @@ static uint32_t send_find_target(struct command *cmd, struct sending *s) {
     uint32_t count = (uint32_t)topic_partitions_count(cmd->topic);
     if (code || count == 0)
         return code ? code : IGGY_ERR_RESOURCE_NOT_FOUND;
-    uint32_t partition = p->kind == IGGY_BALANCED       ? atomic_fetch_add(&cmd->server->balanced, 1) % count
+    uint32_t partition = p->kind == IGGY_BALANCED       ? topic_next_turn(cmd->topic, count)
                          : p->kind == IGGY_MESSAGES_KEY ? iggy_key_partition(p->key, count)
                                                         : p->partition_id;
     if (partition >= count)
@@ -107,7 +107,8 @@ static void sends_continue(struct client *c) {
             .arena = &cmd->arena,
             .parts = &s->part,
             .parts_count = 1,
-            .durable = topic_setting_is(cmd->topic, "iggy.durability", "persisted"),
+            .durable = topic_setting_is(cmd->topic, "iggy.durability", "persisted") ||
+                       topic_setting_is(cmd->topic, "iggy.enforce_fsync", "1"),
             .deadline_ms = loop_now_ms(cmd->loop) + SEND_MS,
         };
         op_init(&s->append.op, cmd->loop, send_on_stored);

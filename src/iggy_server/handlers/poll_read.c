@@ -378,8 +378,23 @@ static void poll_read_on(struct poll *p) {
     loop_post_later(&p->read.op);
 }
 
+/*
+ * Each wait is followed by a read, and each read by this check. So no response has a message that was written
+ * after its user lost the permission (L-48). False: the command was refused.
+ */
+static bool poll_is_still_allowed(struct poll *p) {
+    const uint32_t code = command_allowed_on(p->cmd, ACTION_POLL, p->cmd->topic);
+    if (code) {
+        poll_drop_read(p);
+        command_refuse(p->cmd, code);
+    }
+    return !code;
+}
+
 static void poll_on_read(struct op *op) {
     struct poll *p = container_of(op, struct poll, read.op);
+    if (!poll_is_still_allowed(p))
+        return;
     if (reservation_lacks(&p->memory)) {
         poll_wait_for_memory(p);
         return;
@@ -404,6 +419,8 @@ static void poll_on_read(struct op *op) {
 static void poll_on_next_read(struct op *op) {
     struct poll *p = container_of(op, struct poll, read.op);
     const struct backend_read_part *read = &p->read.parts[0];
+    if (!poll_is_still_allowed(p))
+        return;
     poll_count(p, MAX(p->memory.bytes, p->counted_bytes));
 
     struct iggy_cut cut = p->parts[0].cut;
@@ -434,10 +451,5 @@ static void poll_on_wake(struct op *op) {
     if (op->status != ST_OK)
         p->deadline_ms = 0; /* respond with what is there now */
     p->read_bytes = poll_estimate(p);
-
-    uint32_t code = command_allowed_on(p->cmd, ACTION_POLL, p->cmd->topic); /* may have changed in the wait */
-    if (code)
-        command_refuse(p->cmd, code);
-    else
-        poll_reserve(p);
+    poll_reserve(p);
 }

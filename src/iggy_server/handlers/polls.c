@@ -98,8 +98,8 @@ static void poll_begin(struct poll *p) {
     bool look_up = false;
     for (int32_t i = 0; i < p->parts_count; i++) {
         struct poll_part *part = &p->parts[i];
-        bool by_time = part->strategy.kind == IGGY_FROM_TIMESTAMP;
-        bool by_count = part->strategy.kind == IGGY_FROM_LAST;
+        bool by_time = part->strategy.kind == IGGY_FROM_TIMESTAMP && p->count > 0;
+        bool by_count = part->strategy.kind == IGGY_FROM_LAST && p->count > 0;
         part->partition = topic_partition(cmd->topic, (int32_t)part->partition_id);
         if (!part->code && !part->partition)
             part->code = IGGY_ERR_PARTITION_NOT_FOUND;
@@ -141,12 +141,20 @@ static void poll_on_offsets(struct op *op) {
         if (!part->code)
             poll_part_set_offset(p, part, p->offsets.parts[i].offset);
     }
-    poll_reserve(p);
+
+    if (poll_error(p)) {
+        command_refuse(p->cmd, poll_error(p));
+    } else if (p->count == 0) {
+        p->parts[0].end = (uint64_t)partition_end(p->parts[0].partition);
+        poll_finish(p, false);
+    } else {
+        poll_reserve(p);
+    }
 }
 
 /* ---- the response ---- */
 
-/* If this fails, the consumer gets the messages again after the next start of the server. */
+/* A poll never moves an offset back (L-62). If this fails, the consumer gets the messages again. */
 static void commit_in_pool(struct work *w) {
     struct command *cmd = container_of(w, struct command, work);
     struct poll *p = cmd->state;
@@ -164,7 +172,7 @@ static void commit_in_pool(struct work *w) {
             continue;
         offset.partition = (int32_t)part->partition_id;
         offset.offset = (int64_t)part->cut.offset - 1;
-        (void)!store_offsets_set(cmd->server->settings.store, &offset, 1);
+        (void)!store_offset_advance(cmd->server->settings.store, &offset);
     }
     loop_post(&p->committed);
 }
@@ -261,10 +269,8 @@ static void poll_single(struct command *cmd, const struct iggy_poll_messages_req
                     ? groups_next_partition(cmd->server->groups, cmd->topic, p->consumer_number,
                                             cmd->session->number, &part->partition_id)
                     : poll_owns(p, part->partition_id);
-    if (!owns || in->count == 0) { /* a group member without the partition must call sync_group again */
-        command_answer(
-            cmd, 0,
-            &(struct iggy_poll_messages_res){.partition_id = owns ? part->partition_id : IGGY_NO_PARTITION});
+    if (!owns) { /* a group member without the partition must call sync_group again */
+        command_answer(cmd, 0, &(struct iggy_poll_messages_res){.partition_id = IGGY_NO_PARTITION});
         return;
     }
     part->strategy = in->strategy;

@@ -12,6 +12,9 @@
 uint32_t user_update_resource(struct command *cmd, const struct iggy_update_resource_req *in);
 uint32_t stream_update_resource(struct command *cmd, const struct iggy_update_resource_req *in);
 
-/* Deletes all messages of a topic. Its offsets continue, so no consumer finds itself beyond the end. Blocks. topics.c */
-uint32_t topic_purge(struct topic *t);
+/*
+ * Deletes all messages of a topic, and the offsets that Iggy's consumers and groups have stored. New messages
+ * get the next offsets, so no Kafka consumer finds itself beyond the end. Blocks. deletions.c
+ */
+uint32_t topic_purge(struct command *cmd, struct topic *t);
 #endif

@@ -1,6 +1,6 @@
 /*
- * get_topic 300, get_topics 301, create_topic 302, delete_topic 303, update_topic 304, purge_topic 305, update_resource 16, create_partitions 402,
- * delete_partitions 403, get_partitions 404, delete_segments 503, get_partition_route 105.
+ * get_topic 300, get_topics 301, create_topic 302, delete_topic 303, update_topic 304, update_resource 16, create_partitions 402,
+ * delete_partitions 403, get_partitions 404, get_partition_route 105.
  */
 #include "backend/embedded/embedded.h"
 #include "iggy_server/describe.h"
@@ -254,37 +254,6 @@ void command_update_resource(struct command *cmd) {
     command_answer(cmd, code, NULL);
 }
 
-/* ---- deleting messages ---- */
-
-uint32_t topic_purge(struct topic *t) {
-    for (int32_t i = 0; i < topic_partitions_count(t); i++) {
-        struct partition *p = topic_partition(t, i);
-        enum status st = p ? partition_drop(p, -1, NULL) : ST_OK;
-        if (st)
-            return code_of_status(st);
-    }
-    return 0;
-}
-
-void command_purge_topic(struct command *cmd) {
-    const struct iggy_topic_req *in = purge_topic_in(cmd);
-    uint32_t code = command_open_topic(cmd, ACTION_DELETE_RECORDS, &in->stream, &in->topic);
-    command_answer(cmd, code ? code : topic_purge(cmd->topic), NULL);
-}
-
-void command_delete_segments(struct command *cmd) {
-    const struct iggy_delete_segments_req *in = delete_segments_in(cmd);
-    int32_t count = in->segments_count > INT32_MAX ? INT32_MAX : (int32_t)in->segments_count;
-    uint32_t code = command_open_topic(cmd, ACTION_DELETE_RECORDS, &in->stream, &in->topic);
-    struct partition *p =
-        code || in->partition_id > INT32_MAX ? NULL : topic_partition(cmd->topic, (int32_t)in->partition_id);
-    if (!code && !p)
-        code = IGGY_ERR_PARTITION_NOT_FOUND;
-    if (!code && count > 0)
-        code = code_of_status(partition_drop(p, count, NULL));
-    command_answer(cmd, code, NULL);
-}
-
 /* ---- deleting a topic: by the backend, which informs its producers and consumers ---- */
 
 struct topic_delete {
@@ -353,7 +322,7 @@ void command_delete_partitions(struct command *cmd) {
     const struct iggy_partitions_req *in = delete_partitions_in(cmd);
     uint32_t code = resized_topic(cmd, ACTION_SHRINK_TOPIC, in);
     if (!code && in->partitions_count > (uint32_t)topic_partitions_count(cmd->topic))
-        code = IGGY_ERR_TOO_MANY_PARTITIONS;
+        code = IGGY_ERR_INVALID_PARTITIONS_COUNT;
     if (!code)
         code = topic_code(
             store_topic_shrink(cmd->server->settings.store, cmd->topic,

@@ -1,6 +1,6 @@
 /*
  * Users and access tokens; the rules are in users/. Users may read and change themselves, others need a permission.
- * As on Iggy's own server, a missing user is reported before the permission is checked.
+ * As on Iggy's own server, get_user and change_password report a missing user before they check the permission.
  */
 #include "iggy/tlv.h"
 #include "iggy_server/describe.h"
@@ -24,11 +24,26 @@ static uint32_t user_find(struct command *cmd, const struct iggy_identifier *id,
 /* Whether the client may change this user. 0; 20, 41. */
 static uint32_t may_change(struct command *cmd, const struct iggy_identifier *id) {
     struct iggy_user_details user;
-    uint32_t code = user_find(cmd, id, &user);
-    return code ? code : command_allowed(cmd, ACTION_MANAGE_USERS, 0);
+    uint32_t code = command_allowed(cmd, ACTION_MANAGE_USERS, 0);
+    return code ? code : user_find(cmd, id, &user);
 }
 
 /* ---- reading ---- */
+
+/* None are stored for the root user, who has all. */
+static void show_all_permissions(struct iggy_user_details *root) {
+    root->has_permissions = true;
+    root->permissions = (struct iggy_permissions){.manage_servers = true,
+                                                  .read_servers = true,
+                                                  .manage_users = true,
+                                                  .read_users = true,
+                                                  .manage_streams = true,
+                                                  .read_streams = true,
+                                                  .manage_topics = true,
+                                                  .read_topics = true,
+                                                  .poll_messages = true,
+                                                  .send_messages = true};
+}
 
 void command_get_user(struct command *cmd) {
     struct iggy_get_user_res answer = {.found = true};
@@ -39,6 +54,8 @@ void command_get_user(struct command *cmd) {
     }
     if (!code && answer.details.user.id != cmd->user_id)
         code = command_allowed(cmd, ACTION_READ_USERS, 0);
+    if (!code && answer.details.user.id == USERS_ROOT_ID)
+        show_all_permissions(&answer.details);
     command_answer(cmd, code, &answer);
 }
 
@@ -100,9 +117,9 @@ void command_delete_user(struct command *cmd) {
 
 void command_update_user(struct command *cmd) {
     const struct iggy_update_user_req *in = update_user_in(cmd);
-    uint32_t code = may_change(cmd, &in->user);
+    uint32_t code = refuse_options(in->options);
     if (!code)
-        code = refuse_options(in->options);
+        code = may_change(cmd, &in->user);
     if (!code && in->has_status && in->status == 0) /* users_update would not change the status */
         code = IGGY_ERR_INVALID_USER_STATUS;
     if (!code)

@@ -99,7 +99,7 @@ TEST_COSTLY(who_has_no_permission_sees_and_changes_only_oneself) {
     CHECK_EQ(peer_call(&p, IGGY_CMD_get_users, NULL, NULL), IGGY_ERR_UNAUTHORIZED);
     CHECK_EQ(create(&p, "bob", NULL, NULL), IGGY_ERR_UNAUTHORIZED);
     CHECK_EQ(peer_call(&p, IGGY_CMD_delete_user, &alice, NULL), IGGY_ERR_UNAUTHORIZED);
-    CHECK_EQ(peer_call(&p, IGGY_CMD_delete_user, &nobody, NULL), IGGY_ERR_RESOURCE_NOT_FOUND);
+    CHECK_EQ(peer_call(&p, IGGY_CMD_delete_user, &nobody, NULL), IGGY_ERR_UNAUTHORIZED);
     struct iggy_update_permissions_req all = {
         .user = named("alice"), .has_permissions = true, .permissions = {.manage_servers = true}};
     CHECK_EQ(peer_call(&p, IGGY_CMD_update_permissions, &all, NULL), IGGY_ERR_UNAUTHORIZED);

@@ -1,0 +1,121 @@
+"""What retention and deletions leave to Iggy's consumers. Apache's server is the control."""
+
+import pytest
+
+from tests.server.iggy.plain import MIB, NEXT, Topic, connected, now_us
+from tests.support.asks import commit, commits, connect
+from tests.support.metrics import metrics
+from tests.support.wait import wait_until
+from tests.support.wire import consumer
+
+pytestmark = pytest.mark.build("asan")
+
+DAY_US = 86_400 * 10**6
+NEVER = 2**64 - 1
+SEGMENT = [b"x" * MIB]  # each such batch has its own segment on both servers
+SMALL_SEGMENTS = {"segment_size": MIB, "messages_required_to_save": "1"}
+
+
+@pytest.fixture
+def log(deploy):
+    return deploy("embedded", iggy=True, RETENTION_CHECK_MS=100)
+
+
+@pytest.fixture(params=["embedded", pytest.param("apache", marks=[pytest.mark.apache, pytest.mark.protocol_0_11])])
+def client(request, deploy):
+    is_ours = request.param == "embedded"
+    server = request.getfixturevalue("log") if is_ours else deploy("apache", server_settings={"cleaner": "200 ms"}).server
+    with connected(server) as made:
+        yield made
+
+
+def await_retention(client):
+    """Returns when a check of all topics has begun and ended after the call."""
+    for number in range(2):
+        witness = Topic(client, "shop", f"witness-{number}", message_expiry=1000, **SMALL_SEGMENTS)
+        witness.send(SEGMENT)
+        witness.send(SEGMENT)
+        wait_until(lambda witness=witness: witness.offsets(count=1) != [0], "the expiry of a message")
+
+
+def test_messages_expire_by_their_append_time(client):  # L-35
+    forwarded = Topic(client, "shop", "forwarded", message_expiry=DAY_US, **SMALL_SEGMENTS)
+    early = Topic(client, "shop", "early", message_expiry=1000, **SMALL_SEGMENTS)
+    for _ in range(3):
+        forwarded.send(SEGMENT, origin_us=now_us() - 2 * DAY_US)
+        early.send(SEGMENT, origin_us=now_us() + 2 * DAY_US)
+
+    wait_until(lambda: early.offsets(count=1) != [0], "the expiry of a message from a clock that is ahead")
+    await_retention(client)
+    assert forwarded.offsets() == [0, 1, 2]
+
+
+def test_in_kafkas_stream_messages_expire_by_their_origin_time(log):  # L-35
+    with connected(log) as client:
+        topic = Topic(client, "kafka", "orders", message_expiry=DAY_US)
+        topic.send([b"x"], origin_us=now_us() - 2 * DAY_US)
+        wait_until(lambda: not topic.offsets(), "the expiry")
+
+
+def test_delete_segments_keeps_what_a_consumer_has_not_read(client):  # L-36
+    topic = Topic(client, "shop", "orders", **SMALL_SEGMENTS)
+    for _ in range(5):
+        topic.send(SEGMENT)
+    client.store_offset(*topic.names, 0, 3, who=consumer("fast"))
+    client.store_offset(*topic.names, 0, 1, who=consumer("slow"))
+
+    topic.delete_segments(100)
+    wait_until(lambda: topic.offsets(count=1) == [2], "the deletion of two segments")
+    assert topic.offsets(NEXT, who=consumer("slow")) == [2, 3, 4]
+
+
+def test_the_log_names_the_consumer_that_keeps_segments_and_kafkas_groups_keep_none(log):  # L-36
+    with connected(log) as client, connect(log) as conn:
+        topic = Topic(client, "kafka", "orders", **SMALL_SEGMENTS)
+        for _ in range(4):
+            topic.send(SEGMENT)
+        commit(conn, "billing", "orders", 0)
+        client.store_offset(*topic.names, 0, 1, who=consumer(7))
+
+        topic.delete_segments(100)
+        assert topic.offsets() == [2, 3]
+        assert "consumer_id=7 stored_offset=1" in log.wait_for_line("segments were not deleted")
+
+        topic.purge()
+        assert commits(conn, "billing") == {("orders", 0): 0}
+
+
+def test_a_purge_deletes_the_stored_offsets(client):  # L-36
+    topic, other = Topic(client, "shop", "orders"), Topic(client, "shop", "audit")
+    for one in (topic, other):
+        one.send([b"x"] * 3)
+        client.store_offset(*one.names, 0, 1)
+
+    topic.purge()
+    wait_until(lambda: client.get_offset(*topic.names, 0) is None, "the deletion of the offset")
+    assert client.get_offset(*other.names, 0)[2] == 1
+
+
+@pytest.mark.parametrize("stream", ["kafka", "shop"])
+def test_a_topic_shows_the_limits_that_apply(deploy, stream):  # L-34
+    with connected(deploy("embedded", iggy=True, RETENTION_MS=3_600_000, RETENTION_BYTES=2 << 30)) as client:
+        usual = Topic(client, stream, "usual", 3).described()
+        own = Topic(client, stream, "own", 3, message_expiry="none", max_topic_size="unlimited").described()
+
+    assert (usual["expiry"], usual["max"], usual["explicit"]) == (3_600_000_000, 6 << 30, [])
+    assert (own["expiry"], own["max"]) == (NEVER, NEVER)
+
+
+def test_a_new_topic_has_a_segment_and_its_exact_expiry(client):
+    topic = Topic(client, "shop", "orders", message_expiry=DAY_US + 1)
+    assert (topic.segments(), topic.described()["expiry"]) == (1, DAY_US + 1)
+
+
+def test_enforce_fsync_syncs_before_the_response(deploy):
+    server = deploy("embedded", iggy=True, HTTP_ADDR="127.0.0.1:0")
+    with connected(server) as client:
+        Topic(client, "shop", "usual").send([b"x"])
+        assert "sync_duration_seconds_count" not in metrics(server)
+
+        Topic(client, "shop", "synced", enforce_fsync="true").send([b"x"])
+        assert metrics(server)["sync_duration_seconds_count"][()] >= 1
