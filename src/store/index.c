@@ -19,7 +19,7 @@
 #define CHUNK_ENTRIES 256
 
 enum { AT_VERSION = 4, AT_FLAGS = 5, AT_COUNT = 8, AT_BASE = 16, AT_BOOT = 24, AT_FIRST_APPEND = 32 };
-enum { AT_WRITTEN = 40, AT_SYNCED = 64, AT_CHECK = HEADER_BYTES - 8 };
+enum { AT_WRITTEN = 40, AT_SYNCED = 64, AT_KAFKA_END = 88, AT_CHECK = HEADER_BYTES - 8 };
 
 enum status index_reserve(struct index *x, int32_t count) {
     return MEM_RESERVE(x->entries, x->room, x->count + count) ? ST_OK : ST_NO_MEMORY;
@@ -142,6 +142,7 @@ enum status index_load(int at_fd, const char *path, int64_t base_offset, struct 
         .written = point_get(h + AT_WRITTEN),
         .synced = point_get(h + AT_SYNCED),
         .first_append_wall_ms = (int64_t)le_get64(h + AT_FIRST_APPEND),
+        .kafka_end = (int64_t)le_get64(h + AT_KAFKA_END),
         .sealed = h[AT_FLAGS] & FLAG_SEALED,
     };
     file_close(&fd);
@@ -209,6 +210,7 @@ enum status index_save(int at_fd, const char *path, int64_t base_offset, const s
     le_set64(h + AT_FIRST_APPEND, (uint64_t)marks->first_append_wall_ms);
     point_put(h + AT_WRITTEN, &marks->written);
     point_put(h + AT_SYNCED, &marks->synced);
+    le_set64(h + AT_KAFKA_END, (uint64_t)marks->kafka_end);
     le_set64(h + AT_CHECK, check_of(h, AT_CHECK, base_offset));
     st = file_write_flat(fd, h, sizeof h, 0);
     if (!st && sync)

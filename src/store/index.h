@@ -32,7 +32,8 @@ struct index_marks {
         written; /* valid after a kill, because the page cache is kept, but not after a power cut */
     struct index_point synced; /* on stable storage */
     int64_t first_append_wall_ms;
-    bool sealed; /* `written` is the end of the segment */
+    int64_t kafka_end; /* a hint: all batches before this offset are Kafka's, and synced. 0: none */
+    bool sealed;       /* `written` is the end of the segment */
 };
 
 /* Make room for `count` more entries. ST_NO_MEMORY. */

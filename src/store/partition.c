@@ -100,6 +100,11 @@ void partition_delete(struct partition *p) {
 void partition_mark(struct partition *p, bool sync) {
     char path[PARTITION_PATH_BYTES];
     struct segment *active = p->active;
+    pthread_mutex_lock(&p->lock);
+    const int64_t kafka_end = segment_kafka_end(active);
+    pthread_mutex_unlock(&p->lock);
+    p->marks.kafka_end = kafka_end < p->marks.synced.offset ? kafka_end : p->marks.synced.offset;
+
     segment_path(active, SEGMENT_INDEX, path);
     if (index_save(p->env->dir_fd, path, active->base_offset, &active->index, p->index_saved, &p->marks,
                    sync))

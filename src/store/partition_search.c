@@ -149,7 +149,10 @@ static enum status survey(struct partition *p, struct segment *s, int64_t to, in
 /* As search_headers, but only where the segment has batches of the format. */
 static enum status search_format(struct partition *p, struct segment *s, struct time_search *q) {
     const int64_t end = atomic_load(&s->end_offset), to = MIN(q->to, end);
+    const int64_t marked_end = atomic_load(&s->marked_kafka_end);
     pthread_mutex_lock(&p->lock);
+    if (marked_end > s->base_offset)
+        segment_note_format(s, STORE_FORMAT_KAFKA, s->base_offset, marked_end);
     const bool is_known = s->formats.known_end >= to;
     pthread_mutex_unlock(&p->lock);
 

@@ -196,6 +196,8 @@ static void adopt(struct partition *p, struct recovery *r) {
     atomic_store(&s->end_offset, r->end.offset);
     atomic_store(&s->max_timestamp, r->end.max_timestamp);
     atomic_store(&s->times_known, true);
+    if (r->marks.kafka_end > s->base_offset && r->marks.kafka_end <= r->end.offset)
+        segment_note_format(s, STORE_FORMAT_KAFKA, s->base_offset, r->marks.kafka_end);
     p->marked_position = r->clean ? r->end.position : -1;
     p->index_saved = r->clean ? r->index.count : 0;
     p->writeback_position = r->end.position;

@@ -37,8 +37,13 @@ void segment_note_format(struct segment *s, uint8_t format, int64_t first, int64
         span->first = first;
     if (end > span->end)
         span->end = end;
-    if (first == s->formats.known_end)
+    if (first <= s->formats.known_end && end > s->formats.known_end)
         s->formats.known_end = end;
+}
+
+int64_t segment_kafka_end(const struct segment *s) {
+    const struct format_span *iggy = &s->formats.spans[1];
+    return iggy->end > 0 && iggy->first < s->formats.known_end ? iggy->first : s->formats.known_end;
 }
 
 /* ---- open files, with idle_lock ---- */
@@ -255,6 +260,8 @@ static enum status load(struct segment *s, struct segment_files *out) {
         st = rebuild(s, out->fd, &out->index, &max_timestamp);
         if (st)
             return st;
+    } else {
+        atomic_store(&s->marked_kafka_end, marks.kafka_end);
     }
     times_set(s, max_timestamp);
     return ST_OK;
@@ -358,6 +365,7 @@ enum status segment_max_timestamp(struct segment *s, int64_t *out) {
         struct index_marks marks;
         segment_path(s, SEGMENT_INDEX, path);
         if (!index_load(s->env->dir_fd, path, s->base_offset, NULL, &marks) && marks_fit(s, &marks)) {
+            atomic_store(&s->marked_kafka_end, marks.kafka_end);
             times_set(s, marks.written.max_timestamp);
         } else {
             enum status st = segment_use(s, true);

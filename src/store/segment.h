@@ -47,7 +47,7 @@ struct format_span {
     int64_t first, end;
 };
 
-/* Where a segment has batches of each format. No file says that, so appends and searches note it. */
+/* Where a segment has batches of each format. Appends and searches note that. */
 struct segment_formats {
     int64_t known_end;           /* the spans include all batches before this offset */
     struct format_span spans[2]; /* Kafka's and Iggy's */
@@ -63,8 +63,9 @@ struct segment {
     _Atomic int64_t max_timestamp; /* INT64_MIN: no batch has one */
     /* Of the active segment: the positions before which it is synced, and before which it is journaled. */
     _Atomic int64_t synced_bytes, journaled_bytes;
-    _Atomic bool times_known;       /* max_timestamp is set; for a sealed segment it is read when needed */
-    struct segment_formats formats; /* under the partition's lock */
+    _Atomic bool times_known;         /* max_timestamp is set; for a sealed segment it is read when needed */
+    _Atomic int64_t marked_kafka_end; /* from the index file of a sealed segment, once times_known */
+    struct segment_formats formats;   /* under the partition's lock */
     /*
      * Held while the files are opened, so no thread opens the path of a segment that is in use. Also held over
      * a sync, because the kernel reports a failure to only one of two syncs.
@@ -90,8 +91,10 @@ struct segment *segment_new(struct log_env *env, const char *folder, int64_t bas
 struct segment *segment_ref(struct segment *s);
 void segment_unref(struct segment *s); /* takes NULL */
 
-/* With the partition's lock: note a batch with the offsets from `first` to before `end`. */
+/* With the partition's lock: note batches with the offsets from `first` to before `end`. */
 void segment_note_format(struct segment *s, uint8_t format, int64_t first, int64_t end);
+/* With that lock: an offset before which all its batches are Kafka's. */
+int64_t segment_kafka_end(const struct segment *s);
 
 void segment_path(const struct segment *s, enum file_kind file, char out[PARTITION_PATH_BYTES]);
 

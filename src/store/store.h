@@ -460,8 +460,8 @@ struct store_search {
     uint8_t format;       /* STORE_FORMAT_*; 0: any */
 };
 /*
- * As partition_find_time, with more conditions. No index has the formats, so a search for one reads the headers
- * that an earlier run has written, once in each run. ST_AGAIN: it has read 64 MiB, and the next call continues.
+ * As partition_find_time, with more conditions. A search for a format reads the headers that neither this run nor
+ * the index knows, once. ST_AGAIN: it has read 64 MiB, and the next call continues.
  */
 enum status partition_search(struct partition *p, const struct store_search *wanted, int64_t *base_offset_out,
                              struct store_read *out) MUST_USE;

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "backend/embedded/embedded_impl.h"
 #include "backend/embedded/rig_test.h"
@@ -116,34 +117,45 @@ TEST(iggy_batches_are_found_in_a_copy_that_has_lost_the_times_of_its_files) {
     rig_close(&rig);
 }
 
-/* 70 MB of Kafka batches with old timestamps, an Iggy batch, and a restart. Returns the time of that batch. */
-static uint64_t open_long_log(struct rig *rig) {
-    const char *dir = test_dir();
-    rig_open(rig, dir, false);
-    make_topic(rig, "orders", 1);
-    for (int i = 0; i < 140; i++)
-        append_records(rig, "orders", 0, 1, 500000, TIMESTAMP_MS);
-    const uint64_t wall_us = shown_us(rig, append_messages(rig, 0, &(uint64_t){ORIGIN_US}, 1));
-
-    rig_close(rig);
-    rig_open(rig, dir, false);
-    return wall_us;
+static int remove_index(const char *path, const struct stat *info, int kind, struct FTW *walk) {
+    (void)info, (void)kind, (void)walk;
+    return strstr(path, ".idx") ? unlink(path) : 0;
 }
 
-TEST_COSTLY(a_long_search_pauses_and_the_next_one_continues) {
+/* How often the search for an Iggy batch pauses in the log at dir, which must have one at this offset. */
+static int pauses_count(const char *dir, int64_t offset) {
     struct rig rig;
-    const uint64_t wall_us = open_long_log(&rig);
+    rig_open(&rig, dir, false);
     struct embedded *b = embedded_of(rig.backend);
     struct topic *t = store_topic_find(b->store, b->stream, STR("orders"));
     const struct store_search wanted = {0, INT64_MAX, INT64_MIN, STORE_FORMAT_IGGY};
     struct store_read data = {0};
-    int64_t offset = -1;
+    int64_t found = -1;
 
-    CHECK_EQ(partition_search(topic_partition(t, 0), &wanted, &offset, &data), ST_AGAIN);
-    CHECK_EQ(append_time_find(b, topic_partition(t, 0), wall_us - 60000000, 0, &offset), ST_OK);
-    CHECK_EQ(offset, 140);
+    int count = 0;
+    while (partition_search(topic_partition(t, 0), &wanted, &found, &data) == ST_AGAIN)
+        count++;
+    CHECK_EQ(found, offset);
+
+    store_read_release(&data);
     topic_unref(t);
     rig_close(&rig);
+    return count;
+}
+
+TEST_COSTLY(a_search_reads_kafka_batches_in_steps_unless_their_index_has_the_hint) {
+    struct rig rig;
+    const char *dir = test_dir();
+    rig_open(&rig, dir, false);
+    make_topic(&rig, "orders", 1);
+    for (int i = 0; i < 140; i++)
+        append_records(&rig, "orders", 0, 1, 500000, TIMESTAMP_MS);
+    const int64_t offset = append_messages(&rig, 0, &(uint64_t){ORIGIN_US}, 1);
+    rig_close(&rig);
+    CHECK_EQ(pauses_count(dir, offset), 0);
+
+    CHECK_EQ(nftw(dir, remove_index, 8, FTW_PHYS), 0);
+    CHECK_EQ(pauses_count(dir, offset), 1);
 }
 
 /* Whether the message of a stopped rig survives a check of retention that lies later_ms ahead. */

@@ -8,6 +8,7 @@ import struct
 import pytest
 
 from tests.server.iggy.plain import BY_OFFSET, BY_TIME, NEXT, Topic, connected, now_us
+from tests.support import releases
 from tests.support.asks import connect, write
 from tests.support.permissions import PASSWORD, Root, permissions
 from tests.support.wire import BALANCED, Connection, Refusal, consumer, maybe_partition
@@ -54,6 +55,25 @@ def test_a_poll_by_time_begins_at_the_first_message_that_is_late_enough(deployed
     fill(deployed, topic, random.Random(1), iggy_share)
     assert len(topic.offsets()) == 80
     check_polls_by_time(topic)
+
+
+@pytest.mark.release("upgrades")
+def test_a_poll_by_time_is_right_in_a_log_that_releases_have_written_in_turn(deploy):  # L-44
+    server, dice = deploy("embedded", iggy=True, SEGMENT_BYTES=1 << 20), random.Random(2)
+    with connected(server) as client:
+        topic = Topic(client, "kafka", "orders")
+        fill(server, topic, dice, 0)
+
+    for program in (releases.program("18bf62dd"), None):
+        assert server.stop() == 0
+        server.program = program
+        server.start()
+        with connected(server) as topic.client:
+            fill(server, topic, dice, 0.5)
+
+    with connected(server) as topic.client:
+        assert len(topic.offsets()) == 240
+        check_polls_by_time(topic)
 
 
 def test_auto_commit_only_advances_and_a_store_may_go_back(client):  # L-62
