@@ -3,6 +3,7 @@
 
 #include <pthread.h>
 
+#include "base/clock.h"
 #include "base/limit.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -18,19 +19,16 @@ static struct limit groups_limit = {.name = "iggy_consumer_groups", .max = GROUP
 struct member {
     struct topic_group *group;
     uint64_t session;
-    uint32_t id;    /* shown to clients; unique in the group */
-    uint32_t index; /* in the group's members */
-    uint32_t turn;  /* counts polls without a partition, which take the member's partitions in turn */
+    struct assignee assignee;
+    uint32_t turn; /* a poll without a partition gets the member's first partition from this one on */
 };
 
 struct topic_group {
     uint64_t topic; /* topic_key */
     uint32_t id;
     char *name; /* owned */
-    uint64_t generation;
-    uint32_t partitions_count; /* that are assigned */
-    struct member **members;   /* owned, as the members; in the order of joining */
-    uint32_t members_count, members_room, next_member;
+    struct iggy_assignment
+        assignment; /* its members are owned; it has partitions only while it has members */
     bool removed;
 };
 
@@ -43,7 +41,9 @@ struct iggy_groups {
     pthread_mutex_t changes, lock;
     struct sorted by_id, by_name; /* struct topic_group; owned */
     struct sorted members;        /* struct member by session and group */
-    uint64_t swept_change;        /* the store's newest change at the last groups_sweep */
+    int64_t assigned_count;       /* partitions in the assignments of all groups */
+    int64_t assigned_max;
+    uint64_t swept_change; /* the store's newest change at the last groups_sweep */
 };
 
 /* ---- keys ---- */
@@ -115,13 +115,28 @@ static uint32_t not_found(const struct iggy_identifier *id) {
                                   : IGGY_ERR_CONSUMER_GROUP_NAME_NOT_FOUND;
 }
 
-/* The topic's number of partitions may have changed. */
-static void group_refresh(struct topic_group *group, const struct topic *t) {
-    uint32_t count = (uint32_t)topic_partitions_count(t);
-    if (group->partitions_count == count)
-        return;
-    group->partitions_count = count;
-    group->generation++;
+/* 0. Only if the number grows: 5010, 58. */
+static uint32_t group_resize(struct iggy_groups *g, struct topic_group *group, uint32_t partitions_count) {
+    const int64_t more = (int64_t)partitions_count - group->assignment.partitions_count;
+    if (more == 0)
+        return 0;
+    if (g->assigned_count + more > g->assigned_max)
+        return IGGY_ERR_TOO_MANY_CONSUMER_GROUPS;
+    if (assignment_resize(&group->assignment, partitions_count))
+        return IGGY_ERR_TRANSIENT_NOT_ACCEPTED;
+
+    g->assigned_count += more;
+    assert(g->assigned_count >= 0);
+    return 0;
+}
+
+/*
+ * Applies what has happened without a call: a revocation has timed out, or a Kafka client has added partitions.
+ * After an error of group_resize the members keep their partitions, and the next call tries again.
+ */
+static uint32_t group_refresh(struct iggy_groups *g, struct topic_group *group, const struct topic *t) {
+    assignment_expire(&group->assignment, clock_ms());
+    return group_resize(g, group, group->assignment.members.count ? (uint32_t)topic_partitions_count(t) : 0);
 }
 
 static struct member *member_of_group(const struct iggy_groups *g, const struct topic_group *group,
@@ -136,8 +151,12 @@ static struct member *member_find(struct iggy_groups *g, const struct topic *t,
     struct topic_group *group = group_find(g, t, id);
     struct member *m = group ? member_of_group(g, group, session) : NULL;
     if (m)
-        group_refresh(group, t);
+        group_refresh(g, group, t);
     return m;
+}
+
+static enum ownership member_ownership(const struct member *m, uint32_t partition) {
+    return m ? assignment_ownership(&m->group->assignment, &m->assignee, partition) : OWNERSHIP_NONE;
 }
 
 /* The position of a session's members, and how many there are. */
@@ -154,14 +173,41 @@ static size_t topic_range(const struct iggy_groups *g, uint64_t first, uint64_t 
     return sorted_place(&g->by_id, group_by_id, &to) - *first_out;
 }
 
+/* ---- committed offsets ---- */
+
+struct offsets_reader {
+    struct committed_offsets offsets;
+    struct store *store;
+    const struct topic *topic;
+    uint32_t group_id;
+};
+
+static int64_t offsets_reader_read(const struct committed_offsets *offsets, uint32_t partition) {
+    const struct offsets_reader *r = container_of(offsets, const struct offsets_reader, offsets);
+    char owner[OFFSET_OWNER_BYTES];
+    struct arena a;
+    struct store_offset stored;
+
+    arena_init(&a, NULL, 0, 0); /* for metadata, which only Kafka's offsets have */
+    const enum status st = store_offset_get(r->store, offset_owner(owner, IGGY_CONSUMER_GROUP, r->group_id),
+                                            &topic_info(r->topic)->id, (int32_t)partition, &a, &stored);
+    arena_release(&a);
+    return st ? -1 : stored.offset;
+}
+
+static struct offsets_reader offsets_reader_of(const struct iggy_groups *g, const struct topic *t,
+                                               uint32_t group_id) {
+    return (struct offsets_reader){{offsets_reader_read}, g->store, t, group_id};
+}
+
 /* ---- adding and removing; under the lock ---- */
 
 static void group_free(struct topic_group *group) {
     if (!group)
         return;
-    for (uint32_t i = 0; i < group->members_count; i++)
-        mem_free(group->members[i]);
-    mem_free(group->members);
+    for (size_t i = 0; i < group->assignment.members.count; i++)
+        mem_free(container_of(group->assignment.members.rows[i], struct member, assignee));
+    assignment_release(&group->assignment);
     mem_free(group->name);
     mem_free(group);
 }
@@ -173,6 +219,7 @@ static struct topic_group *group_new(uint64_t topic, uint32_t id, struct str nam
         return NULL;
     group->topic = topic;
     group->id = id;
+    assignment_init(&group->assignment);
     group->name = mem_text(name);
     if (group->name)
         return group;
@@ -198,7 +245,8 @@ static void groups_remove(struct iggy_groups *g, size_t first, size_t count) {
         struct topic_group *group = g->by_id.rows[i];
         struct group_key key = key_of(group);
         sorted_take(&g->by_name, sorted_place(&g->by_name, group_by_name, &key), 1);
-        has_members = has_members || group->members_count > 0;
+        has_members = has_members || group->assignment.members.count > 0;
+        g->assigned_count -= group->assignment.partitions_count;
         group->removed = true;
     }
     size_t kept = 0;
@@ -240,14 +288,10 @@ static void groups_sweep(struct iggy_groups *g) {
 }
 
 /* Takes m out of its group, but not out of g->members. */
-static void member_leave(struct member *m) {
-    struct topic_group *group = m->group;
-    group->members_count--;
-    for (uint32_t i = m->index; i < group->members_count; i++) {
-        group->members[i] = group->members[i + 1];
-        group->members[i]->index = i;
-    }
-    group->generation++;
+static void member_leave(struct iggy_groups *g, struct member *m) {
+    assignment_leave(&m->group->assignment, &m->assignee);
+    if (m->group->assignment.members.count == 0)
+        group_resize(g, m->group, 0);
     mem_free(m);
 }
 
@@ -270,6 +314,7 @@ enum status groups_open(struct store *store, struct iggy_groups **out) {
     if (!g)
         return ST_NO_MEMORY;
     g->store = store;
+    g->assigned_max = limit_of("iggy_assigned_partitions", GROUPS_ASSIGNED_MAX);
     pthread_mutex_init(&g->changes, NULL);
     pthread_mutex_init(&g->lock, NULL);
     enum status st = store_each_group(store, load_group, g);
@@ -306,23 +351,13 @@ uint32_t groups_find(struct iggy_groups *g, const struct topic *t, const struct 
     return group ? 0 : not_found(id);
 }
 
-bool groups_owns(struct iggy_groups *g, const struct topic *t, uint32_t group_id, uint64_t session_number,
-                 uint32_t partition) {
+enum ownership groups_ownership(struct iggy_groups *g, const struct topic *t, uint32_t group_id,
+                                uint64_t session_number, uint32_t partition) {
     struct iggy_identifier id = iggy_by_id(group_id);
     pthread_mutex_lock(&g->lock);
-    const struct member *m = member_find(g, t, &id, session_number);
-    bool owns =
-        m && partition < m->group->partitions_count && partition % m->group->members_count == m->index;
+    const enum ownership ownership = member_ownership(member_find(g, t, &id, session_number), partition);
     pthread_mutex_unlock(&g->lock);
-    return owns;
-}
-
-/* How many partitions the member has: index, index + members_count, ... */
-static uint32_t member_partitions_count(const struct member *m) {
-    const struct topic_group *group = m->group;
-    return m->index < group->partitions_count
-               ? (group->partitions_count - 1 - m->index) / group->members_count + 1
-               : 0;
+    return ownership;
 }
 
 bool groups_next_partition(struct iggy_groups *g, const struct topic *t, uint32_t group_id,
@@ -330,32 +365,31 @@ bool groups_next_partition(struct iggy_groups *g, const struct topic *t, uint32_
     struct iggy_identifier id = iggy_by_id(group_id);
     pthread_mutex_lock(&g->lock);
     struct member *m = member_find(g, t, &id, session_number);
-    uint32_t count = m ? member_partitions_count(m) : 0;
-    if (count > 0) {
-        *partition_out = m->index + m->turn % count * m->group->members_count;
-        m->turn = m->turn % count + 1;
+    const bool found = m && m->assignee.pollable_count > 0;
+    if (found) {
+        while (member_ownership(m, m->turn) != OWNERSHIP_POLL)
+            m->turn = m->turn < m->group->assignment.partitions_count ? m->turn + 1 : 0;
+        *partition_out = m->turn++;
     }
     pthread_mutex_unlock(&g->lock);
-    return count > 0;
+    return found;
 }
 
 /* False: no memory. */
-static bool member_partitions(const struct member *m, struct arena *a, struct iggy_number **out,
-                              uint32_t *count_out) {
-    *count_out = member_partitions_count(m);
-    *out = arena_take_array(a, struct iggy_number, *count_out);
-    for (uint32_t i = 0; *out && i < *count_out; i++)
-        (*out)[i].value = m->index + i * m->group->members_count;
+static bool member_partitions(const struct topic_group *group, const struct assignee *m, enum ownership least,
+                              struct arena *a, struct iggy_number **out, uint32_t *count_out) {
+    *out = arena_take_array(a, struct iggy_number, m->pollable_count + m->revoked_count);
+    if (*out)
+        *count_out = assignment_list(&group->assignment, m, least, *out);
     return *out != NULL;
 }
 
 /* False: no memory. */
-static bool group_describe(struct topic_group *group, const struct topic *t, struct arena *a,
+static bool group_describe(const struct topic_group *group, const struct topic *t, struct arena *a,
                            struct iggy_group *out) {
-    group_refresh(group, t);
     *out = (struct iggy_group){.id = group->id,
-                               .partitions_count = group->partitions_count,
-                               .members_count = group->members_count,
+                               .partitions_count = (uint32_t)topic_partitions_count(t),
+                               .members_count = (uint32_t)group->assignment.members.count,
                                .name = arena_text(a, str_of(group->name))};
     return out->name.ptr != NULL;
 }
@@ -367,14 +401,16 @@ uint32_t groups_get(struct iggy_groups *g, const struct topic *t, const struct i
     pthread_mutex_lock(&g->lock);
     struct topic_group *group = group_find(g, t, id);
     if (group) {
+        group_refresh(g, group, t);
         out->found = true;
-        out->members = arena_take_array(a, struct iggy_member, group->members_count);
-        out->members_count = group->members_count;
+        out->members_count = (uint32_t)group->assignment.members.count;
+        out->members = arena_take_array(a, struct iggy_member, out->members_count);
         good = out->members && group_describe(group, t, a, &out->group);
-        for (uint32_t i = 0; good && i < group->members_count; i++) {
+        for (uint32_t i = 0; good && i < out->members_count; i++) {
+            const struct assignee *from = group->assignment.members.rows[i];
             struct iggy_member *m = &out->members[i];
-            m->id = group->members[i]->id;
-            good = member_partitions(group->members[i], a, &m->partitions, &m->partitions_count);
+            m->id = from->id;
+            good = member_partitions(group, from, OWNERSHIP_COMMIT, a, &m->partitions, &m->partitions_count);
         }
     }
     pthread_mutex_unlock(&g->lock);
@@ -402,13 +438,16 @@ uint32_t groups_sync(struct iggy_groups *g, const struct topic *t, const struct 
     *out = (struct iggy_sync_group_res){.is_member = false};
     pthread_mutex_lock(&g->lock);
     const struct member *m = member_find(g, t, id, session_number);
-    if (m) {
+    uint32_t code = m ? group_refresh(g, m->group, t) : 0;
+    if (m && !code) {
         out->is_member = true;
-        out->generation = m->group->generation;
+        out->generation = m->group->assignment.generation;
+        if (!member_partitions(m->group, &m->assignee, OWNERSHIP_POLL, a, &out->partitions,
+                               &out->partitions_count))
+            code = IGGY_ERR_TRANSIENT_NOT_ACCEPTED;
     }
-    bool good = !m || member_partitions(m, a, &out->partitions, &out->partitions_count);
     pthread_mutex_unlock(&g->lock);
-    return good ? 0 : IGGY_ERR_TRANSIENT_NOT_ACCEPTED;
+    return code;
 }
 
 uint32_t groups_of_session(struct iggy_groups *g, uint64_t session_number, struct arena *a,
@@ -486,7 +525,6 @@ static uint32_t group_create(struct iggy_groups *g, const struct topic *t, struc
     }
     struct group_key key = key_of(group);
     pthread_mutex_lock(&g->lock);
-    group_refresh(group, t);
     groups_add(g, group);
     bool deleted = topic_deleted(t); /* groups_forget_topic may have run before groups_add */
     if (deleted)
@@ -540,39 +578,39 @@ uint32_t groups_delete(struct iggy_groups *g, const struct topic *t, const struc
 
 /* ---- members ---- */
 
-static uint32_t member_add(struct iggy_groups *g, struct topic_group *group, uint64_t session) {
+static uint32_t member_add(struct iggy_groups *g, struct topic_group *group, const struct topic *t,
+                           uint64_t session, int64_t now_ms) {
     size_t first;
     struct member_key key = {session, key_of(group)};
     if (session_range(g, session, &first) >= GROUPS_PER_SESSION_MAX || g->members.count >= GROUPS_MEMBERS_MAX)
         return IGGY_ERR_TOO_MANY_CONSUMER_GROUPS;
-    if (group->members_count == group->members_room) {
-        uint32_t room = group->members_room * 2 + 4;
-        struct member **members = mem_grow(group->members, room * sizeof *members);
-        if (!members)
-            return IGGY_ERR_TRANSIENT_NOT_ACCEPTED;
-        group->members = members;
-        group->members_room = room;
-    }
+
+    assignment_expire(&group->assignment, now_ms);
+    const uint32_t code = group_resize(g, group, (uint32_t)topic_partitions_count(t));
+    if (code)
+        return code;
+
+    const struct offsets_reader reader = offsets_reader_of(g, t, group->id);
     struct member *m = sorted_reserve(&g->members, 1) ? NULL : mem_take_zeroed(1, sizeof *m);
-    if (!m)
+    if (!m || assignment_join(&group->assignment, &m->assignee, &reader.offsets, now_ms)) {
+        mem_free(m);
+        group_refresh(g, group, t); /* frees the partitions of a group without members */
         return IGGY_ERR_TRANSIENT_NOT_ACCEPTED;
-    *m = (struct member){
-        .group = group, .session = session, .id = group->next_member++, .index = group->members_count};
-    group->members[group->members_count++] = m;
-    group->generation++;
+    }
+
+    m->group = group;
+    m->session = session;
     sorted_put(&g->members, sorted_place(&g->members, member_by_group, &key), m);
     return 0;
 }
 
 uint32_t groups_join(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
-                     uint64_t session_number) {
+                     uint64_t session_number, int64_t now_ms) {
     pthread_mutex_lock(&g->lock);
     struct topic_group *group = group_find(g, t, id);
     uint32_t code = group ? 0 : not_found(id);
-    if (group)
-        group_refresh(group, t);
     if (group && !member_of_group(g, group, session_number))
-        code = member_add(g, group, session_number);
+        code = member_add(g, group, t, session_number, now_ms);
     pthread_mutex_unlock(&g->lock);
     return code;
 }
@@ -585,7 +623,7 @@ uint32_t groups_leave(struct iggy_groups *g, const struct topic *t, const struct
     if (m) {
         struct member_key key = {session_number, key_of(group)};
         sorted_take(&g->members, sorted_place(&g->members, member_by_group, &key), 1);
-        member_leave(m);
+        member_leave(g, m);
     }
     pthread_mutex_unlock(&g->lock);
     return !group ? not_found(id) : m ? 0 : IGGY_ERR_CONSUMER_GROUP_MEMBER_NOT_FOUND;
@@ -596,7 +634,49 @@ void groups_forget_session(struct iggy_groups *g, uint64_t session_number) {
     pthread_mutex_lock(&g->lock);
     size_t count = session_range(g, session_number, &first);
     for (size_t i = 0; i < count; i++)
-        member_leave(g->members.rows[first + i]);
+        member_leave(g, g->members.rows[first + i]);
     sorted_take(&g->members, first, count);
+    pthread_mutex_unlock(&g->lock);
+}
+
+/* ---- events that move partitions ---- */
+
+bool groups_note_poll(struct iggy_groups *g, const struct topic *t, uint32_t group_id,
+                      uint64_t session_number, uint32_t partition, int64_t offset) {
+    struct iggy_identifier id = iggy_by_id(group_id);
+    pthread_mutex_lock(&g->lock);
+    const struct member *m = member_find(g, t, &id, session_number);
+    const bool may_poll = member_ownership(m, partition) == OWNERSHIP_POLL;
+    if (may_poll)
+        assignment_note_poll(&m->group->assignment, partition, offset);
+    pthread_mutex_unlock(&g->lock);
+    return may_poll;
+}
+
+void groups_note_commit(struct iggy_groups *g, const struct topic *t, uint32_t group_id, uint32_t partition) {
+    const struct offsets_reader reader = offsets_reader_of(g, t, group_id);
+    struct iggy_identifier id = iggy_by_id(group_id);
+    pthread_mutex_lock(&g->lock);
+    struct topic_group *group = group_find(g, t, &id);
+    if (group)
+        assignment_note_commit(&group->assignment, partition, &reader.offsets);
+    pthread_mutex_unlock(&g->lock);
+}
+
+void groups_note_purge(struct iggy_groups *g, const struct topic *t) {
+    const uint64_t topic = key_in(t, 0).topic;
+    pthread_mutex_lock(&g->lock);
+    size_t first, count = topic_range(g, topic, topic, &first);
+    for (size_t i = first; i < first + count; i++)
+        assignment_note_purge(&((struct topic_group *)g->by_id.rows[i])->assignment);
+    pthread_mutex_unlock(&g->lock);
+}
+
+void groups_note_resize(struct iggy_groups *g, const struct topic *t) {
+    const uint64_t topic = key_in(t, 0).topic;
+    pthread_mutex_lock(&g->lock);
+    size_t first, count = topic_range(g, topic, topic, &first);
+    for (size_t i = first; i < first + count; i++)
+        group_refresh(g, g->by_id.rows[i], t);
     pthread_mutex_unlock(&g->lock);
 }

@@ -1,8 +1,7 @@
 /*
  * Iggy's consumer groups. Names and ids are stored on disk. Members are only in memory: a member is a session and leaves when the session ends.
  *
- * Partitions are assigned round robin: of n members, the i-th in order of joining has the partitions i, i + n, i + 2n, ... Each change of the
- * members or of the number of partitions assigns them again and increases the generation. A member learns its partitions from sync_group.
+ * assignment.h says which member owns which partition. A member learns its partitions from sync_group.
  *
  * Any thread. Functions that block on the disk say so; all others may run on an event loop.
  * Functions that return uint32_t return an Iggy error code (iggy/errors.h), 0: success. All can return 58: no memory.
@@ -14,12 +13,14 @@
 
 #include "base/arena.h"
 #include "iggy/message.h"
+#include "iggy_server/assignment.h"
 #include "store/store.h"
 
 /* Limits of the server. Above them: error 5010. */
 #define GROUPS_MAX             100000
 #define GROUPS_MEMBERS_MAX     100000
 #define GROUPS_PER_SESSION_MAX 1000
+#define GROUPS_ASSIGNED_MAX    1000000 /* partitions of all groups that have members; 56 bytes each */
 
 struct iggy_groups;
 
@@ -31,11 +32,24 @@ void groups_close(struct iggy_groups *g); /* takes NULL */
 uint32_t groups_find(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
                      uint32_t *group_id_out) MUST_USE;
 
-/* Whether the session is a member and has this partition. */
-bool groups_owns(struct iggy_groups *g, const struct topic *t, uint32_t group_id, uint64_t session_number,
-                 uint32_t partition);
+/* What the session may do with the partition. OWNERSHIP_NONE also if it is no member, or the group is deleted. */
+enum ownership groups_ownership(struct iggy_groups *g, const struct topic *t, uint32_t group_id,
+                                uint64_t session_number, uint32_t partition);
 
-/* Round robin through the member's partitions, for polls that name no partition. False: the member has none. */
+/*
+ * Call before a member gets a partition's messages, up to this offset. False: it may no longer poll the
+ * partition, and must not get them.
+ */
+bool groups_note_poll(struct iggy_groups *g, const struct topic *t, uint32_t group_id,
+                      uint64_t session_number, uint32_t partition, int64_t offset) MUST_USE;
+/* Call after the group's offset was stored. A revoked partition may then go to its successor. */
+void groups_note_commit(struct iggy_groups *g, const struct topic *t, uint32_t group_id, uint32_t partition);
+/* Call after all messages of the topic were deleted. Its revoked partitions go to their successors. */
+void groups_note_purge(struct iggy_groups *g, const struct topic *t);
+/* Call after partitions were added or deleted. Without it, a group sees their number at its next use. */
+void groups_note_resize(struct iggy_groups *g, const struct topic *t);
+
+/* Round robin through the member's partitions, for polls that name no partition. False: it may poll none. */
 bool groups_next_partition(struct iggy_groups *g, const struct topic *t, uint32_t group_id,
                            uint64_t session_number, uint32_t *partition_out);
 
@@ -52,13 +66,16 @@ uint32_t groups_create(struct iggy_groups *g, const struct topic *t, struct str 
 uint32_t groups_delete(struct iggy_groups *g, const struct topic *t,
                        const struct iggy_identifier *id) MUST_USE;
 
-/* Has no effect on a member. 5000, 5003; 5010: too many members. */
+/* Has no effect on a member. now_ms: of clock_ms. 5000, 5003; 5010: too many members or assigned partitions. */
 uint32_t groups_join(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
-                     uint64_t session_number) MUST_USE;
+                     uint64_t session_number, int64_t now_ms) MUST_USE;
 /* 5000, 5003; 5006: not a member. */
 uint32_t groups_leave(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
                       uint64_t session_number) MUST_USE;
-/* The generation and the member's partitions, in the arena. is_member false: no such group, or not a member. */
+/*
+ * The generation and the partitions that the member may poll, in the arena. is_member false: no such group, or
+ * not a member. 5010: the topic has new partitions, and too many are assigned.
+ */
 uint32_t groups_sync(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
                      uint64_t session_number, struct arena *a, struct iggy_sync_group_res *out) MUST_USE;
 

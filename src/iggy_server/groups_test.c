@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "iggy/errors.h"
 #include "iggy_server/owner.h"
@@ -61,12 +62,16 @@ static uint32_t create(struct fixture *f, const char *name) {
 
 static uint32_t join(struct fixture *f, const char *name, uint64_t session) {
     struct iggy_identifier id = named(name);
-    return groups_join(f->groups, f->topic, &id, session);
+    return groups_join(f->groups, f->topic, &id, session, clock_ms());
 }
 
 static uint32_t leave(struct fixture *f, const char *name, uint64_t session) {
     struct iggy_identifier id = named(name);
     return groups_leave(f->groups, f->topic, &id, session);
+}
+
+static bool may_poll(struct fixture *f, uint32_t group_id, uint64_t session, uint32_t partition) {
+    return groups_ownership(f->groups, f->topic, group_id, session, partition) == OWNERSHIP_POLL;
 }
 
 /* What a member syncs: "generation: partition partition ...", or "-" for who is none. */
@@ -174,7 +179,7 @@ TEST(groups_of_a_topic_are_listed_in_the_order_of_their_ids) {
 
 /* ---- dealing ---- */
 
-TEST(partitions_are_dealt_round_robin_and_anew_when_members_come_and_go) {
+TEST(a_new_member_takes_surplus_partitions_and_a_leave_assigns_all_round_robin) {
     struct fixture f;
     fixture_open(&f, test_dir(), 5);
     create(&f, "g");
@@ -182,11 +187,11 @@ TEST(partitions_are_dealt_round_robin_and_anew_when_members_come_and_go) {
     CHECK_EQ(join(&f, "g", ALICE), 0);
     CHECK_TEXT(dealt(&f, "g", ALICE), " 0 1 2 3 4");
     CHECK_EQ(join(&f, "g", BOB), 0);
-    CHECK_TEXT(dealt(&f, "g", ALICE), " 0 2 4");
-    CHECK_TEXT(dealt(&f, "g", BOB), " 1 3");
+    CHECK_TEXT(dealt(&f, "g", ALICE), " 0 1 2");
+    CHECK_TEXT(dealt(&f, "g", BOB), " 4 3");
     CHECK_EQ(join(&f, "g", CAROL), 0);
-    CHECK_TEXT(dealt(&f, "g", ALICE), " 0 3");
-    CHECK_TEXT(dealt(&f, "g", BOB), " 1 4");
+    CHECK_TEXT(dealt(&f, "g", ALICE), " 0 1");
+    CHECK_TEXT(dealt(&f, "g", BOB), " 4 3");
     CHECK_TEXT(dealt(&f, "g", CAROL), " 2");
     CHECK_EQ(leave(&f, "g", ALICE), 0);
     CHECK_TEXT(synced(&f, "g", ALICE), "-");
@@ -234,15 +239,15 @@ TEST(a_topic_that_grows_or_shrinks_is_dealt_anew) {
     CHECK_EQ(join(&f, "g", ALICE), 0);
     CHECK_EQ(join(&f, "g", BOB), 0);
     uint64_t generation = strtoull(synced(&f, "g", ALICE), NULL, 10);
-    CHECK(!groups_owns(f.groups, f.topic, id, ALICE, 2));
+    CHECK(!may_poll(&f, id, ALICE, 2));
     CHECK_EQ(store_topic_grow(f.store, f.topic, 4), ST_OK);
-    CHECK(groups_owns(f.groups, f.topic, id, ALICE, 2));
+    CHECK(may_poll(&f, id, ALICE, 2));
     CHECK_TEXT(dealt(&f, "g", ALICE), " 0 2");
     CHECK_TEXT(dealt(&f, "g", BOB), " 1 3");
     CHECK_EQ(strtoull(synced(&f, "g", ALICE), NULL, 10), generation + 1);
     CHECK_EQ(store_topic_shrink(f.store, f.topic, 3), ST_OK);
     CHECK_TEXT(dealt(&f, "g", BOB), " 1");
-    CHECK(!groups_owns(f.groups, f.topic, id, BOB, 3));
+    CHECK(!may_poll(&f, id, BOB, 3));
     CHECK_EQ(strtoull(synced(&f, "g", ALICE), NULL, 10), generation + 2);
     fixture_close(&f);
 }
@@ -251,14 +256,14 @@ TEST(only_the_member_that_a_partition_is_dealt_to_owns_it) {
     struct fixture f;
     fixture_open(&f, test_dir(), 4);
     uint32_t id = create(&f, "g");
-    CHECK(!groups_owns(f.groups, f.topic, id, ALICE, 0));
+    CHECK(!may_poll(&f, id, ALICE, 0));
     CHECK_EQ(join(&f, "g", ALICE), 0);
     CHECK_EQ(join(&f, "g", BOB), 0);
     for (uint32_t p = 0; p < 6; p++) {
-        CHECK_EQ(groups_owns(f.groups, f.topic, id, ALICE, p), p < 4 && p % 2 == 0);
-        CHECK_EQ(groups_owns(f.groups, f.topic, id, BOB, p), p < 4 && p % 2 == 1);
-        CHECK(!groups_owns(f.groups, f.topic, id, CAROL, p));
-        CHECK(!groups_owns(f.groups, f.topic, id + 1, ALICE, p));
+        CHECK_EQ(may_poll(&f, id, ALICE, p), p < 2);
+        CHECK_EQ(may_poll(&f, id, BOB, p), p == 2 || p == 3);
+        CHECK(!may_poll(&f, id, CAROL, p));
+        CHECK(!may_poll(&f, id + 1, ALICE, p));
     }
     fixture_close(&f);
 }
@@ -271,7 +276,7 @@ TEST(polls_without_a_partition_take_the_members_in_turn) {
     CHECK(!groups_next_partition(f.groups, f.topic, id, ALICE, &partition));
     CHECK_EQ(join(&f, "g", ALICE), 0);
     CHECK_EQ(join(&f, "g", BOB), 0);
-    static const uint32_t alices[] = {0, 2, 4, 0, 2, 4}, bobs[] = {1, 3, 1, 3};
+    static const uint32_t alices[] = {0, 1, 2, 0, 1, 2}, bobs[] = {3, 4, 3, 4};
     for (size_t i = 0; i < COUNT_OF(alices); i++) {
         CHECK(groups_next_partition(f.groups, f.topic, id, ALICE, &partition));
         CHECK_EQ(partition, alices[i]);
@@ -298,11 +303,38 @@ TEST(a_group_shows_its_members_with_their_partitions) {
     CHECK_EQ(res.group.partitions_count, 3);
     CHECK(res.members[0].id != res.members[1].id);
     CHECK_EQ(res.members[0].partitions_count, 2);
-    CHECK_EQ(res.members[0].partitions[1].value, 2);
+    CHECK_EQ(res.members[0].partitions[1].value, 1);
     CHECK_EQ(res.members[1].partitions_count, 1);
-    CHECK_EQ(res.members[1].partitions[0].value, 1);
+    CHECK_EQ(res.members[1].partitions[0].value, 2);
     CHECK_EQ(groups_get(f.groups, f.topic, &none, &f.arena, &res), ST_OK);
     CHECK(!res.found);
+    fixture_close(&f);
+}
+
+TEST(a_revocation_times_out_without_any_call_of_the_old_owner) {
+    struct fixture f;
+    fixture_open(&f, test_dir(), 2);
+    const struct iggy_identifier g = iggy_by_id(create(&f, "g"));
+    CHECK_EQ(join(&f, "g", ALICE), 0);
+    CHECK(groups_note_poll(f.groups, f.topic, g.id, ALICE, 1, 7));
+
+    CHECK_EQ(groups_join(f.groups, f.topic, &g, BOB, clock_ms() - ASSIGNMENT_REVOCATION_MS), 0);
+    CHECK_TEXT(synced(&f, "g", BOB), "3: 1");
+    CHECK_EQ(groups_ownership(f.groups, f.topic, g.id, ALICE, 1), OWNERSHIP_NONE);
+    fixture_close(&f);
+}
+
+TEST(polls_of_a_group_that_has_become_empty_delay_no_later_member) {
+    struct fixture f;
+    fixture_open(&f, test_dir(), 2);
+    const uint32_t id = create(&f, "g");
+    CHECK_EQ(join(&f, "g", ALICE), 0);
+    CHECK(groups_note_poll(f.groups, f.topic, id, ALICE, 1, 7));
+    groups_forget_session(f.groups, ALICE);
+
+    CHECK_EQ(join(&f, "g", BOB), 0);
+    CHECK_EQ(join(&f, "g", CAROL), 0);
+    CHECK_TEXT(dealt(&f, "g", CAROL), " 1");
     fixture_close(&f);
 }
 
@@ -316,7 +348,7 @@ TEST(who_is_no_member_can_not_leave_and_nobody_joins_a_group_that_is_not_there) 
     CHECK_EQ(leave(&f, "g", ALICE), IGGY_ERR_CONSUMER_GROUP_MEMBER_NOT_FOUND);
     CHECK_EQ(leave(&f, "none", ALICE), IGGY_ERR_CONSUMER_GROUP_NAME_NOT_FOUND);
     CHECK_EQ(join(&f, "none", ALICE), IGGY_ERR_CONSUMER_GROUP_NAME_NOT_FOUND);
-    CHECK_EQ(groups_join(f.groups, f.topic, &nine, ALICE), IGGY_ERR_CONSUMER_GROUP_ID_NOT_FOUND);
+    CHECK_EQ(groups_join(f.groups, f.topic, &nine, ALICE, clock_ms()), IGGY_ERR_CONSUMER_GROUP_ID_NOT_FOUND);
     fixture_close(&f);
 }
 
@@ -377,9 +409,9 @@ TEST(groups_of_a_topic_that_goes_go_with_it_told_or_not) {
     CHECK_EQ(join(&f, "g", ALICE), 0);
     struct iggy_identifier h = named("h");
     CHECK_EQ(groups_create(f.groups, told, STR("h"), &id), 0);
-    CHECK_EQ(groups_join(f.groups, told, &h, ALICE), 0);
+    CHECK_EQ(groups_join(f.groups, told, &h, ALICE, clock_ms()), 0);
     CHECK_EQ(groups_create(f.groups, untold, STR("h"), &id), 0);
-    CHECK_EQ(groups_join(f.groups, untold, &h, ALICE), 0);
+    CHECK_EQ(groups_join(f.groups, untold, &h, ALICE, clock_ms()), 0);
     CHECK_EQ(groups_of(&f, ALICE, &list), 3);
     groups_forget_topic(f.groups, topic_info(told)->stream_id, topic_info(told)->topic_id);
     CHECK_EQ(groups_of(&f, ALICE, &list), 2);
@@ -454,6 +486,32 @@ TEST_COSTLY(a_session_is_in_a_bounded_number_of_groups) {
     fixture_close(&f);
 }
 
+TEST(the_assigned_partitions_of_all_groups_are_bounded) {
+    struct fixture f;
+    struct iggy_sync_group_res res;
+    const struct iggy_identifier g = named("g"), h = named("h");
+    CHECK_EQ(setenv("KGW_TEST_LIMITS", "iggy_assigned_partitions=4", 1), 0);
+    fixture_open(&f, test_dir(), 2);
+    CHECK_EQ(unsetenv("KGW_TEST_LIMITS"), 0);
+    const uint32_t id = create(&f, "g");
+    create(&f, "h");
+    create(&f, "i");
+
+    CHECK_EQ(join(&f, "h", ALICE), 0);
+    CHECK_EQ(join(&f, "i", ALICE), 0);
+    CHECK_EQ(join(&f, "h", BOB), 0);
+    CHECK_EQ(join(&f, "g", ALICE), IGGY_ERR_TOO_MANY_CONSUMER_GROUPS);
+    CHECK_EQ(leave(&f, "i", ALICE), 0);
+    CHECK_EQ(join(&f, "g", ALICE), 0);
+
+    CHECK_EQ(store_topic_grow(f.store, f.topic, 3), ST_OK);
+    CHECK_EQ(groups_sync(f.groups, f.topic, &g, ALICE, &f.arena, &res), IGGY_ERR_TOO_MANY_CONSUMER_GROUPS);
+    CHECK(may_poll(&f, id, ALICE, 1));
+    CHECK_EQ(groups_delete(f.groups, f.topic, &h), 0);
+    CHECK_TEXT(dealt(&f, "g", ALICE), " 0 1 2");
+    fixture_close(&f);
+}
+
 /* ---- many threads ---- */
 
 #define ROUNDS 300
@@ -475,14 +533,14 @@ static void *crowd_member(void *arg) {
         struct iggy_sync_group_res res;
         uint32_t partition;
         arena_init(&a, NULL, 0, 1 << 16);
-        bool ok = groups_join(c->f.groups, c->f.topic, &g, session) == 0 &&
+        bool ok = groups_join(c->f.groups, c->f.topic, &g, session, clock_ms()) == 0 &&
                   groups_sync(c->f.groups, c->f.topic, &g, session, &a, &res) == ST_OK && res.is_member;
         groups_next_partition(c->f.groups, c->f.topic, c->group_id, session, &partition);
         if (i % 2)
             groups_forget_session(c->f.groups, session);
         else
             ok = ok && groups_leave(c->f.groups, c->f.topic, &g, session) == 0;
-        ok = ok && !groups_owns(c->f.groups, c->f.topic, c->group_id, session, 0);
+        ok = ok && !may_poll(&c->f, c->group_id, session, 0);
         if (!ok)
             atomic_store(&c->failed, true);
         arena_release(&a);
@@ -558,8 +616,8 @@ static bool create_and_join(struct fixture *f, int nth) {
              created ? IGGY_ERR_CONSUMER_GROUP_NAME_NOT_FOUND : 0);
     if (created)
         return false;
-    uint32_t joined = groups_join(f->groups, f->topic, &by_name, (uint64_t)nth);
-    CHECK_EQ(groups_owns(f->groups, f->topic, id, (uint64_t)nth, 0), joined == 0);
+    uint32_t joined = groups_join(f->groups, f->topic, &by_name, (uint64_t)nth, clock_ms());
+    CHECK_EQ(may_poll(f, id, (uint64_t)nth, 0), joined == 0);
     return joined == 0;
 }
 

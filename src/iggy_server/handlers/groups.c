@@ -1,5 +1,6 @@
 /* Consumer groups (groups.h). A user who may read the topic may use its groups. */
 #include "iggy_server/groups.h"
+#include "base/clock.h"
 #include "iggy_server/pages.h"
 #include "iggy_server/session.h"
 
@@ -64,7 +65,7 @@ void command_join_group(struct command *cmd) {
     const struct iggy_group_req *in = join_group_in(cmd);
     uint32_t code = command_open_topic(cmd, ACTION_USE_IGGY_GROUPS, &in->stream, &in->topic);
     if (!code)
-        code = groups_join(cmd->server->groups, cmd->topic, &in->group, cmd->session->number);
+        code = groups_join(cmd->server->groups, cmd->topic, &in->group, cmd->session->number, clock_ms());
     /* A session that has ended meanwhile has left its groups before it joined this one. */
     if (!code && session_has_ended(cmd->server->sessions, cmd->session))
         groups_forget_session(cmd->server->groups, cmd->session->number);

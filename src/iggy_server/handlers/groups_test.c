@@ -1,4 +1,5 @@
 /* Consumer groups as clients of both protocols see them. */
+#include "iggy/batch.h"
 #include "iggy_server/peer_test.h"
 #include "testing/test.h"
 
@@ -76,7 +77,7 @@ static void group_life(struct rig *rig, uint32_t version) {
     CHECK_EQ(peer_call(&p, IGGY_CMD_get_group, &g, &shown), 0);
     CHECK_EQ(shown.members_count, 2);
     CHECK_EQ(shown.members[1].partitions_count, 1);
-    CHECK_EQ(shown.members[1].partitions[0].value, 1);
+    CHECK_EQ(shown.members[1].partitions[0].value, 2);
     CHECK_EQ(peer_call(&q, IGGY_CMD_get_me, NULL, &me), 0);
     CHECK_EQ(me.client.groups_count, 1);
     CHECK_EQ(me.groups[0].group_id, 0);
@@ -192,4 +193,250 @@ TEST_COSTLY(who_may_only_poll_can_not_use_groups_but_ask_for_a_sync) {
     peer_close(&p);
     peer_close(&root);
     rig_stop(&rig);
+}
+
+/* ---- moving a partition to a new member ---- */
+
+/* The group g on a topic with one partition for each of two members. Both partitions have messages. */
+struct handover {
+    struct rig rig;
+    struct peer old, new; /* old is the only member. A join of new takes partition MOVED from it */
+};
+
+#define MOVED 1
+
+static struct iggy_consumer group_consumer(void) {
+    return (struct iggy_consumer){IGGY_CONSUMER_GROUP, named("g")};
+}
+
+static void send_to(struct peer *p, uint32_t partition) {
+    struct iggy_batch_builder b = {0};
+    struct iggy_send_messages_req in = {
+        .target = {.stream = named("s"),
+                   .topic = named("t"),
+                   .partitioning = {.kind = IGGY_PARTITION_ID, .partition_id = partition},
+                   .messages_count = 1}};
+    uint8_t *body;
+    CHECK_EQ(iggy_batch_builder_init(&b, 1000, 0), ST_OK);
+    CHECK_EQ(iggy_batch_builder_add(&b, NULL, 1000, 1, 0, &body), ST_OK);
+    *body = 'a';
+    iggy_batch_builder_finish(&b, &in.batch);
+
+    CHECK_EQ(peer_call(p, IGGY_CMD_send_messages, &in, NULL), 0);
+    iggy_batch_builder_release(&b);
+}
+
+static void join(struct peer *p) {
+    const struct iggy_group_req g = group_of("g");
+    CHECK_EQ(peer_call(p, IGGY_CMD_join_group, &g, NULL), 0);
+}
+
+static void handover_start(struct handover *h, uint32_t version) {
+    const struct iggy_partitions_req one = {.stream = named("s"), .topic = named("t"), .partitions_count = 1};
+    rig_start(&h->rig, 0, 0);
+    peer_open(&h->old, &h->rig, version, 1);
+    peer_log_in(&h->old);
+    peer_open(&h->new, &h->rig, version, 2);
+    peer_log_in(&h->new);
+
+    create_topic(&h->old);
+    CHECK_EQ(peer_call(&h->old, IGGY_CMD_delete_partitions, &one, NULL), 0);
+    for (uint32_t i = 0; i < 4; i++)
+        send_to(&h->old, i % 2);
+    CHECK_EQ(create_group(&h->old, "g", NULL), 0);
+    join(&h->old);
+}
+
+static void handover_stop(struct handover *h) {
+    peer_close(&h->old);
+    peer_close(&h->new);
+    rig_stop(&h->rig);
+}
+
+static struct iggy_poll_messages_req poll_of(uint32_t partition) {
+    return (struct iggy_poll_messages_req){.consumer = group_consumer(),
+                                           .stream = named("s"),
+                                           .topic = named("t"),
+                                           .partition = {.present = true, .id = partition},
+                                           .strategy = {.kind = IGGY_FROM_NEXT},
+                                           .count = 10};
+}
+
+/* The number of messages; -1: the response asks for a sync_group. */
+static int32_t polled(struct peer *p, struct iggy_poll_messages_req in) {
+    struct iggy_poll_messages_res res;
+    CHECK_EQ(peer_call(p, IGGY_CMD_poll_messages, &in, &res), 0);
+    return res.partition_id == IGGY_NO_PARTITION ? -1 : (int32_t)res.messages_count;
+}
+
+static uint32_t commit(struct peer *p, uint64_t offset) {
+    const struct iggy_store_consumer_offset_req in = {.consumer = group_consumer(),
+                                                      .stream = named("s"),
+                                                      .topic = named("t"),
+                                                      .partition = {.present = true, .id = MOVED},
+                                                      .offset = offset,
+                                                      .ack = IGGY_ACK_QUORUM};
+    return peer_call(p, IGGY_CMD_store_consumer_offset, &in, NULL);
+}
+
+TEST(a_polled_partition_moves_when_its_last_message_is_committed) {
+    for (size_t i = 0; i < COUNT_OF(versions); i++) {
+        struct handover h;
+        struct iggy_get_group_res shown;
+        const struct iggy_group_req g = group_of("g");
+        handover_start(&h, versions[i]);
+        CHECK_EQ(polled(&h.old, poll_of(MOVED)), 2);
+        join(&h.new);
+
+        CHECK_EQ(commit(&h.old, 0), 0);
+        CHECK_EQ(synced(&h.old, "g"), 1);
+        CHECK_EQ(synced(&h.new, "g"), 0);
+        CHECK_EQ(polled(&h.old, poll_of(MOVED)), -1);
+        CHECK_EQ(polled(&h.new, poll_of(MOVED)), -1);
+        CHECK_EQ(commit(&h.new, 1), IGGY_ERR_RESOURCE_NOT_FOUND);
+        CHECK_EQ(peer_call(&h.old, IGGY_CMD_get_group, &g, &shown), 0);
+        CHECK(shown.members[0].partitions_count == 2 && shown.members[1].partitions_count == 0);
+
+        CHECK_EQ(commit(&h.old, 1), 0);
+        CHECK_EQ(synced(&h.new, "g"), 1);
+        CHECK_EQ(polled(&h.new, poll_of(MOVED)), 0);
+        CHECK_EQ(commit(&h.old, 1), IGGY_ERR_RESOURCE_NOT_FOUND);
+        handover_stop(&h);
+    }
+}
+
+TEST(a_partition_that_was_polled_with_auto_commit_moves_at_once) {
+    struct handover h;
+    struct iggy_poll_messages_req in = poll_of(MOVED);
+    in.auto_commit = true;
+    handover_start(&h, IGGY_0_11);
+    CHECK_EQ(polled(&h.old, in), 2);
+
+    join(&h.new);
+    CHECK_EQ(polled(&h.new, poll_of(MOVED)), 0);
+    handover_stop(&h);
+}
+
+TEST(a_purge_ends_a_revocation) {
+    struct handover h;
+    const struct iggy_topic_req topic = {.stream = named("s"), .topic = named("t")};
+    handover_start(&h, IGGY_0_11);
+    CHECK_EQ(polled(&h.old, poll_of(MOVED)), 2);
+    join(&h.new);
+    CHECK_EQ(synced(&h.new, "g"), 0);
+
+    CHECK_EQ(peer_call(&h.new, IGGY_CMD_purge_topic, &topic, NULL), 0);
+    CHECK_EQ(synced(&h.new, "g"), 1);
+    handover_stop(&h);
+}
+
+TEST(a_partition_that_is_deleted_and_recreated_awaits_no_commit) {
+    struct handover h;
+    const struct iggy_partitions_req one = {.stream = named("s"), .topic = named("t"), .partitions_count = 1};
+    handover_start(&h, IGGY_0_11);
+    CHECK_EQ(polled(&h.old, poll_of(MOVED)), 2);
+    CHECK_EQ(peer_call(&h.new, IGGY_CMD_delete_partitions, &one, NULL), 0);
+    CHECK_EQ(peer_call(&h.new, IGGY_CMD_create_partitions, &one, NULL), 0);
+
+    join(&h.new);
+    CHECK_EQ(synced(&h.new, "g"), 1);
+    handover_stop(&h);
+}
+
+/* Starts a request of the old owner that waits, moves the partition, and ends the wait with a message in it. */
+static void wait_during_handover(struct handover *h, uint32_t command, const void *in, void *out) {
+    peer_send(&h->old, command, ++h->old.number, in);
+    CHECK_EQ(synced(&h->old, "g"), 2); /* so the server has begun the request before it */
+    join(&h->new);
+    send_to(&h->new, MOVED);
+
+    CHECK(peer_read(&h->old));
+    CHECK_EQ(h->old.code, 0);
+    peer_decode(&h->old, command, out);
+}
+
+TEST(a_waiting_poll_gets_no_message_of_a_partition_that_has_moved) {
+    struct handover h;
+    struct iggy_poll_messages_res res;
+    struct iggy_poll_messages_deferred_req in = {.poll = poll_of(MOVED),
+                                                 .wait_us = 60000000,
+                                                 .min_count = 3,
+                                                 .bytes_max = 1 << 20,
+                                                 .request_timeout_us = 70000000};
+    in.poll.auto_commit = true;
+    handover_start(&h, IGGY_0_12_2);
+
+    wait_during_handover(&h, IGGY_CMD_poll_messages_deferred, &in, &res);
+    CHECK(res.partition_id == IGGY_NO_PARTITION && res.messages_count == 0);
+    CHECK_EQ(polled(&h.new, poll_of(MOVED)), 3);
+    handover_stop(&h);
+}
+
+TEST(a_waiting_fetch_gets_only_the_partitions_that_have_not_moved) {
+    struct handover h;
+    struct iggy_fetch_messages_res res;
+    struct iggy_fetch_partition partitions[] = {
+        {.partition_id = MOVED, .strategy = {.kind = IGGY_FROM_NEXT}, .bytes_max = 1 << 20},
+        {.partition_id = 0, .strategy = {.kind = IGGY_FROM_NEXT}, .bytes_max = 1 << 20},
+    };
+    const struct iggy_fetch_messages_req in = {.consumer = group_consumer(),
+                                               .stream = named("s"),
+                                               .topic = named("t"),
+                                               .wait_us = 60000000,
+                                               .request_timeout_us = 70000000,
+                                               .min_count = 5,
+                                               .count = 10,
+                                               .bytes_max = 1 << 20,
+                                               .auto_commit = true,
+                                               .partitions = partitions,
+                                               .partitions_count = COUNT_OF(partitions)};
+    handover_start(&h, IGGY_0_12_2);
+
+    wait_during_handover(&h, IGGY_CMD_fetch_messages, &in, &res);
+    CHECK_EQ(res.sections[0].status, IGGY_ERR_CONSUMER_GROUP_PARTITION_NOT_OWNED);
+    CHECK_EQ(res.sections[0].messages_count, 0);
+    CHECK_EQ(res.sections[1].messages_count, 2);
+    CHECK_EQ(res.sections[1].batches_bytes, res.batches.len);
+    CHECK_EQ(polled(&h.new, poll_of(MOVED)), 3);
+    handover_stop(&h);
+}
+
+/* ---- clients that do not own the partition ---- */
+
+TEST(only_the_owner_changes_a_groups_offset_and_that_is_checked_first) {
+    struct handover h;
+    const struct iggy_delete_consumer_offset_req in = {.consumer = group_consumer(),
+                                                       .stream = named("s"),
+                                                       .topic = named("t"),
+                                                       .partition = {.present = true, .id = MOVED},
+                                                       .ack = IGGY_ACK_QUORUM};
+    handover_start(&h, IGGY_0_11);
+    CHECK_EQ(commit(&h.old, 99), IGGY_ERR_INVALID_OFFSET);
+    CHECK_EQ(commit(&h.new, 99), IGGY_ERR_RESOURCE_NOT_FOUND);
+
+    CHECK_EQ(commit(&h.old, 0), 0);
+    CHECK_EQ(peer_call(&h.new, IGGY_CMD_delete_consumer_offset, &in, NULL), IGGY_ERR_RESOURCE_NOT_FOUND);
+    CHECK_EQ(peer_call(&h.old, IGGY_CMD_delete_consumer_offset, &in, NULL), 0);
+    CHECK_EQ(peer_call(&h.old, IGGY_CMD_delete_consumer_offset, &in, NULL),
+             IGGY_ERR_CONSUMER_OFFSET_NOT_FOUND);
+    handover_stop(&h);
+}
+
+TEST(a_poll_of_a_missing_group_topic_or_stream_asks_for_a_sync) {
+    struct handover h;
+    struct iggy_poll_messages_req in = poll_of(0);
+    handover_start(&h, IGGY_0_11);
+
+    in.consumer.id = named("none");
+    CHECK_EQ(polled(&h.old, in), -1);
+    in.consumer.id = iggy_by_id(9);
+    CHECK_EQ(polled(&h.old, in), -1);
+    in.topic = named("none");
+    CHECK_EQ(polled(&h.old, in), -1);
+    in.stream = named("none");
+    CHECK_EQ(polled(&h.old, in), -1);
+
+    in.consumer.kind = IGGY_CONSUMER;
+    CHECK_EQ(peer_call(&h.old, IGGY_CMD_poll_messages, &in, NULL), IGGY_ERR_STREAM_ID_NOT_FOUND);
+    handover_stop(&h);
 }

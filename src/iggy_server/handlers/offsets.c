@@ -54,6 +54,10 @@ static uint32_t target_find_for_change(struct command *cmd, const struct iggy_st
         return IGGY_ERR_RESOURCE_NOT_FOUND;
     if (!code && cmd->version >= IGGY_0_12_0)
         code = partition_check(cmd, in->partition.id, cmd->header.partition_incarnation);
+    if (!code && in->consumer.kind == IGGY_CONSUMER_GROUP &&
+        groups_ownership(cmd->server->groups, cmd->topic, t->number, cmd->session->number,
+                         in->partition.id) == OWNERSHIP_NONE)
+        return IGGY_ERR_RESOURCE_NOT_FOUND; /* only the partition's owner changes a group's offset (L-60) */
     return code;
 }
 
@@ -71,8 +75,8 @@ static void change_end(struct command *cmd, uint32_t code, uint8_t consumer_kind
         command_answer(cmd, code, NULL);
 }
 
-/* Whether the message exists, and a member has the partition. 0; 20, 4100. */
-static uint32_t check_consumed(struct command *cmd, const struct iggy_store_consumer_offset_req *in,
+/* Whether the message exists. 0; 4100. */
+static uint32_t check_consumed(const struct iggy_store_consumer_offset_req *in,
                                const struct offset_target *t) {
     if (in->offset > INT64_MAX)
         return IGGY_ERR_INVALID_OFFSET;
@@ -81,12 +85,7 @@ static uint32_t check_consumed(struct command *cmd, const struct iggy_store_cons
     enum status st = partition_open(t->partition, NULL);
     if (st && st != ST_CORRUPT)
         return code_of_status(st);
-    if ((int64_t)in->offset >= partition_end(t->partition))
-        return IGGY_ERR_INVALID_OFFSET;
-    bool allowed = in->consumer.kind != IGGY_CONSUMER_GROUP ||
-                   groups_owns(cmd->server->groups, cmd->topic, t->number, cmd->session->number,
-                               (uint32_t)t->partition_id);
-    return allowed ? 0 : IGGY_ERR_RESOURCE_NOT_FOUND;
+    return (int64_t)in->offset < partition_end(t->partition) ? 0 : IGGY_ERR_INVALID_OFFSET;
 }
 
 static void store_after_opening(struct work *w);
@@ -103,7 +102,7 @@ static void store_offset(struct command *cmd, bool may_open) {
     }
 
     if (!code)
-        code = check_consumed(cmd, in, &t);
+        code = check_consumed(in, &t);
     if (!code) {
         struct store_offset offset = {
             .owner = t.owner,
@@ -124,6 +123,8 @@ static void store_offset(struct command *cmd, bool may_open) {
             st = store_offsets_set(store, &offset, 1);
         code = st == ST_POLICY ? IGGY_ERR_TOO_MANY_CONSUMER_OFFSETS : code_of_status(st);
     }
+    if (!code && in->consumer.kind == IGGY_CONSUMER_GROUP)
+        groups_note_commit(cmd->server->groups, cmd->topic, t.number, in->partition.id);
     change_end(cmd, code, in->consumer.kind);
 }
 

@@ -73,6 +73,9 @@ void poll_finish(struct poll *p, bool found);
 /* Reads from the offsets of the parts, or waits for messages. Ends with poll_finish, or refuses the command. */
 void poll_reserve(struct poll *p);
 
+/* Drops the messages that were read, and continues as poll_reserve. */
+void poll_read_again(struct poll *p);
+
 /* Frees what the poll in cmd->state has read and reserved. */
 void poll_at_end(struct command *cmd);
 #endif

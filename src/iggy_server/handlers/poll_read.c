@@ -153,6 +153,11 @@ void poll_reserve(struct poll *p) {
     poll_read(p);
 }
 
+void poll_read_again(struct poll *p) {
+    poll_drop_read(p);
+    poll_reserve(p);
+}
+
 static void poll_on_turn(struct op *op) {
     struct poll *p = container_of(op, struct poll, turn);
     struct client *c = p->cmd->client;
@@ -307,8 +312,7 @@ static void poll_decide(struct poll *p, uint64_t found, bool failed) {
     const bool may_grow = found == 0 || (!p->is_short && !poll_continues(p));
     if ((found < p->count && may_grow && poll_wants_more(p)) || (found == 0 && poll_is_overtaken(p))) {
         p->read_bytes = MIN(p->read_bytes * READ_GROWTH, p->bytes_max);
-        poll_drop_read(p);
-        poll_reserve(p);
+        poll_read_again(p);
     } else if (found >= p->min_count || loop_now_ms(cmd->loop) >= p->deadline_ms || failed ||
                (found > 0 && poll_is_full(p)) || command_must_end(cmd)) {
         poll_end_reads(p, found > 0);

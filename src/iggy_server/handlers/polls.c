@@ -19,7 +19,17 @@ static int64_t smaller(int64_t a, int64_t b) {
 
 /* ---- where to begin ---- */
 
-/* NULL: the command was refused. External groups (0.12) only have offsets and cannot poll. */
+/* The response for a client that may not poll the partition for its group. Its SDK then calls sync_group. */
+static void answer_not_owned(struct command *cmd) {
+    command_answer(cmd, 0, &(struct iggy_poll_messages_res){.partition_id = IGGY_NO_PARTITION});
+}
+
+static bool is_missing(uint32_t code) {
+    return code == IGGY_ERR_STREAM_ID_NOT_FOUND || code == IGGY_ERR_TOPIC_ID_NOT_FOUND ||
+           code == IGGY_ERR_CONSUMER_GROUP_ID_NOT_FOUND || code == IGGY_ERR_CONSUMER_GROUP_NAME_NOT_FOUND;
+}
+
+/* NULL: the command has ended. External groups (0.12) only have offsets and cannot poll. */
 static struct poll *poll_new(struct command *cmd, const struct iggy_consumer *consumer,
                              const struct iggy_identifier *stream, const struct iggy_identifier *topic,
                              uint32_t parts_count) {
@@ -45,14 +55,20 @@ static struct poll *poll_new(struct command *cmd, const struct iggy_consumer *co
         code = groups_find(cmd->server->groups, cmd->topic, &consumer->id, &p->consumer_number);
     if (!code)
         return p;
-    command_refuse(cmd, code);
+
+    const bool is_single =
+        cmd->type->code == IGGY_CMD_poll_messages || cmd->type->code == IGGY_CMD_poll_messages_deferred;
+    if (is_single && consumer->kind == IGGY_CONSUMER_GROUP && is_missing(code))
+        answer_not_owned(cmd); /* L-64 */
+    else
+        command_refuse(cmd, code);
     return NULL;
 }
 
 static bool poll_owns(const struct poll *p, uint32_t partition) {
     return p->consumer.kind != IGGY_CONSUMER_GROUP ||
-           groups_owns(p->cmd->server->groups, p->cmd->topic, p->consumer_number, p->cmd->session->number,
-                       partition);
+           groups_ownership(p->cmd->server->groups, p->cmd->topic, p->consumer_number,
+                            p->cmd->session->number, partition) == OWNERSHIP_POLL;
 }
 
 /* The offset after the last one that the consumer has stored. */
@@ -170,7 +186,31 @@ static void commit_in_pool(struct work *w) {
 }
 
 static void poll_on_committed(struct op *op) {
-    poll_answer(container_of(op, struct poll, committed));
+    struct poll *p = container_of(op, struct poll, committed);
+    for (int32_t i = 0; i < p->parts_count && p->consumer.kind == IGGY_CONSUMER_GROUP; i++)
+        if (p->parts[i].cut.count > 0)
+            groups_note_commit(p->cmd->server->groups, p->cmd->topic, p->consumer_number,
+                               p->parts[i].partition_id);
+    poll_answer(p);
+}
+
+/*
+ * Records which messages a group member gets. False: a partition was revoked or has moved since the poll began,
+ * and its part has an error now (L-63).
+ */
+static bool poll_claim(struct poll *p) {
+    const struct command *cmd = p->cmd;
+    bool owns_all = true;
+    for (int32_t i = 0; i < p->parts_count && p->consumer.kind == IGGY_CONSUMER_GROUP && !p->is_wait; i++) {
+        struct poll_part *part = &p->parts[i];
+        if (part->cut.count > 0 &&
+            !groups_note_poll(cmd->server->groups, cmd->topic, p->consumer_number, cmd->session->number,
+                              part->partition_id, (int64_t)part->cut.offset - 1)) {
+            part->code = IGGY_ERR_CONSUMER_GROUP_PARTITION_NOT_OWNED;
+            owns_all = false;
+        }
+    }
+    return owns_all;
 }
 
 /* A stored offset says that the client has the messages. So no offset is stored when the client has cancelled the poll or has
@@ -179,6 +219,11 @@ void poll_finish(struct poll *p, bool found) {
     bool commits = found && p->auto_commit;
     if (p->cmd->canceled || (commits && command_must_end(p->cmd))) {
         command_refuse(p->cmd, IGGY_ERR_TRANSIENT_NOT_ACCEPTED);
+    } else if (!poll_claim(p)) {
+        if (p->is_fetch)
+            poll_read_again(p); /* without that partition */
+        else
+            answer_not_owned(p->cmd);
     } else if (commits) {
         op_init(&p->committed, p->cmd->loop, poll_on_committed);
         work_submit(WORK_COMMITS, &p->cmd->work, commit_in_pool);

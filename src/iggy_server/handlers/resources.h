@@ -13,5 +13,5 @@ uint32_t user_update_resource(struct command *cmd, const struct iggy_update_reso
 uint32_t stream_update_resource(struct command *cmd, const struct iggy_update_resource_req *in);
 
 /* Deletes all messages of a topic. Its offsets continue, so no consumer finds itself beyond the end. Blocks. topics.c */
-uint32_t topic_purge(struct topic *t);
+uint32_t topic_purge(struct command *cmd, struct topic *t);
 #endif

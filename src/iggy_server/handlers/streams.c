@@ -185,7 +185,7 @@ void command_purge_stream(struct command *cmd) {
     if (!code)
         code = topics_to_change(cmd, ACTION_DELETE_RECORDS, info.id, &topics, &count);
     for (int32_t i = 0; !code && i < count; i++)
-        code = topic_purge(topics[i]);
+        code = topic_purge(cmd, topics[i]);
     topics_release(topics, count);
     command_answer(cmd, code, NULL);
 }

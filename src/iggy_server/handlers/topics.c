@@ -256,20 +256,21 @@ void command_update_resource(struct command *cmd) {
 
 /* ---- deleting messages ---- */
 
-uint32_t topic_purge(struct topic *t) {
+uint32_t topic_purge(struct command *cmd, struct topic *t) {
     for (int32_t i = 0; i < topic_partitions_count(t); i++) {
         struct partition *p = topic_partition(t, i);
         enum status st = p ? partition_drop(p, -1, NULL) : ST_OK;
         if (st)
             return code_of_status(st);
     }
+    groups_note_purge(cmd->server->groups, t);
     return 0;
 }
 
 void command_purge_topic(struct command *cmd) {
     const struct iggy_topic_req *in = purge_topic_in(cmd);
     uint32_t code = command_open_topic(cmd, ACTION_DELETE_RECORDS, &in->stream, &in->topic);
-    command_answer(cmd, code ? code : topic_purge(cmd->topic), NULL);
+    command_answer(cmd, code ? code : topic_purge(cmd, cmd->topic), NULL);
 }
 
 void command_delete_segments(struct command *cmd) {
@@ -346,6 +347,8 @@ void command_create_partitions(struct command *cmd) {
         code =
             topic_code(store_topic_grow(cmd->server->settings.store, cmd->topic,
                                         topic_partitions_count(cmd->topic) + (int32_t)in->partitions_count));
+    if (!code)
+        groups_note_resize(cmd->server->groups, cmd->topic);
     command_answer(cmd, code, NULL);
 }
 
@@ -358,5 +361,7 @@ void command_delete_partitions(struct command *cmd) {
         code = topic_code(
             store_topic_shrink(cmd->server->settings.store, cmd->topic,
                                topic_partitions_count(cmd->topic) - (int32_t)in->partitions_count));
+    if (!code)
+        groups_note_resize(cmd->server->groups, cmd->topic);
     command_answer(cmd, code, NULL);
 }
