@@ -1,19 +1,22 @@
 /* While there are members, each partition has an owner. SDKs show the order of a member's partitions. */
 #include "iggy_server/assignment.h"
 
+#include <sys/param.h>
+
 #include "base/mem.h"
 
 struct assigned_partition {
     struct assignee *owner;
     struct link owner_link;      /* in owner->partitions */
     int64_t polled_offset;       /* the highest that any member has got; -1: none */
-    struct assignee *successor;  /* NULL: the partition is not revoked, and the next two fields are unused */
+    bool may_prefetch;           /* of the last poll */
+    struct assignee *successor;  /* NULL: the partition is not revoked, and the fields below are unused */
     struct link revocation_link; /* in assignment.revocations */
-    int64_t deadline_ms;
+    int64_t revoked_ms, committed_ms; /* committed_ms: the last commit, or revoked_ms */
 };
 
 void assignment_init(struct iggy_assignment *a) {
-    *a = (struct iggy_assignment){.generation = 0};
+    *a = (struct iggy_assignment){.deadline_ms = INT64_MAX};
     list_init(&a->revocations);
 }
 
@@ -37,6 +40,11 @@ static bool partition_is_committed(const struct iggy_assignment *a, const struct
     return p->polled_offset < 0 || offsets->read(offsets, (uint32_t)(p - a->partitions)) >= p->polled_offset;
 }
 
+static int64_t revocation_deadline_ms(const struct assigned_partition *p) {
+    const int64_t deadline_ms = p->revoked_ms + ASSIGNMENT_REVOCATION_MS;
+    return p->may_prefetch ? MIN(deadline_ms, p->committed_ms + ASSIGNMENT_PREFETCHED_MS) : deadline_ms;
+}
+
 static void revocation_begin(struct iggy_assignment *a, struct assigned_partition *p,
                              struct assignee *successor, int64_t now_ms) {
     assert(!p->successor && p->owner != successor);
@@ -44,7 +52,8 @@ static void revocation_begin(struct iggy_assignment *a, struct assigned_partitio
     successor->awaited_count++;
 
     p->successor = successor;
-    p->deadline_ms = now_ms + ASSIGNMENT_REVOCATION_MS;
+    p->revoked_ms = p->committed_ms = now_ms;
+    a->deadline_ms = MIN(a->deadline_ms, revocation_deadline_ms(p));
     list_push_tail(&a->revocations, &p->revocation_link);
 }
 
@@ -72,7 +81,7 @@ static void assign_round_robin(struct iggy_assignment *a) {
 
     for (uint32_t i = 0; i < a->partitions_count; i++) {
         struct assigned_partition *p = &a->partitions[i];
-        *p = (struct assigned_partition){.polled_offset = p->polled_offset};
+        *p = (struct assigned_partition){.polled_offset = p->polled_offset, .may_prefetch = p->may_prefetch};
         if (a->members.count > 0)
             partition_give(p, a->members.rows[i % a->members.count]);
     }
@@ -91,7 +100,7 @@ enum status assignment_resize(struct iggy_assignment *a, uint32_t partitions_cou
     }
 
     for (uint32_t i = a->partitions_count; i < partitions_count; i++)
-        a->partitions[i].polled_offset = -1;
+        a->partitions[i] = (struct assigned_partition){.polled_offset = -1};
     a->partitions_count = partitions_count;
 
     assign_round_robin(a);
@@ -211,16 +220,21 @@ uint32_t assignment_list(const struct iggy_assignment *a, const struct assignee 
 
 /* ---- polls, and the ends of a revocation ---- */
 
-void assignment_note_poll(struct iggy_assignment *a, uint32_t partition, int64_t offset) {
+void assignment_note_poll(struct iggy_assignment *a, uint32_t partition, int64_t offset, bool may_prefetch) {
     assert(partition < a->partitions_count && !a->partitions[partition].successor);
-    if (offset > a->partitions[partition].polled_offset)
-        a->partitions[partition].polled_offset = offset;
+    struct assigned_partition *p = &a->partitions[partition];
+    p->polled_offset = MAX(p->polled_offset, offset);
+    p->may_prefetch = may_prefetch;
 }
 
 void assignment_note_commit(struct iggy_assignment *a, uint32_t partition,
-                            const struct committed_offsets *offsets) {
-    struct assigned_partition *p = partition < a->partitions_count ? &a->partitions[partition] : NULL;
-    if (p && p->successor && partition_is_committed(a, p, offsets))
+                            const struct committed_offsets *offsets, int64_t now_ms) {
+    if (partition >= a->partitions_count || !a->partitions[partition].successor)
+        return;
+
+    struct assigned_partition *p = &a->partitions[partition];
+    p->committed_ms = MAX(p->committed_ms, now_ms);
+    if (partition_is_committed(a, p, offsets))
         revocation_end(a, p);
 }
 
@@ -231,11 +245,16 @@ void assignment_note_purge(struct iggy_assignment *a) {
 }
 
 void assignment_expire(struct iggy_assignment *a, int64_t now_ms) {
-    while (!list_empty(&a->revocations)) {
-        struct assigned_partition *p =
-            container_of(a->revocations.next, struct assigned_partition, revocation_link);
-        if (p->deadline_ms > now_ms)
-            return;
-        revocation_end(a, p);
+    if (now_ms < a->deadline_ms)
+        return;
+
+    a->deadline_ms = INT64_MAX;
+    for (struct link *at = a->revocations.next; at != &a->revocations;) {
+        struct assigned_partition *p = container_of(at, struct assigned_partition, revocation_link);
+        at = at->next;
+        if (revocation_deadline_ms(p) <= now_ms)
+            revocation_end(a, p);
+        else
+            a->deadline_ms = MIN(a->deadline_ms, revocation_deadline_ms(p));
     }
 }

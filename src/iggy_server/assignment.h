@@ -18,6 +18,12 @@
 /* A revocation ends after this time without the commit. It is the default of Iggy's `rebalancing_timeout`. */
 #define ASSIGNMENT_REVOCATION_MS 30000
 
+/*
+ * If the messages may be prefetched, it also ends after this time without any commit of the partition. Readers
+ * of protocol 0.12 drop what they have prefetched of a revoked partition, so its last commit never comes.
+ */
+#define ASSIGNMENT_PREFETCHED_MS 5000
+
 /* A member. It is the caller's memory, which must stay from assignment_join to assignment_leave. */
 struct assignee {
     uint32_t id;                /* the lowest number that was free in the group */
@@ -35,6 +41,7 @@ struct iggy_assignment {
     struct assigned_partition *partitions; /* owned; by partition id */
     uint32_t partitions_count;
     struct link revocations; /* the oldest first */
+    int64_t deadline_ms;     /* no revocation times out before it */
 };
 
 /* What a member may do with a partition. Each level includes the one before it. */
@@ -68,16 +75,16 @@ enum ownership assignment_ownership(const struct iggy_assignment *a, const struc
 uint32_t assignment_list(const struct iggy_assignment *a, const struct assignee *m, enum ownership least,
                          struct iggy_number *out);
 
-/* The partition's owner gets the messages up to this offset. It must have OWNERSHIP_POLL. */
-void assignment_note_poll(struct iggy_assignment *a, uint32_t partition, int64_t offset);
+/* The partition's owner, which has OWNERSHIP_POLL, gets the messages up to this offset. */
+void assignment_note_poll(struct iggy_assignment *a, uint32_t partition, int64_t offset, bool may_prefetch);
 
 /* Ends the partition's revocation if the polled messages are committed now. partition may be any number. */
 void assignment_note_commit(struct iggy_assignment *a, uint32_t partition,
-                            const struct committed_offsets *offsets);
+                            const struct committed_offsets *offsets, int64_t now_ms);
 
 /* All messages were deleted, so no commit is outstanding. Ends all revocations. */
 void assignment_note_purge(struct iggy_assignment *a);
 
-/* Ends the revocations that have lasted ASSIGNMENT_REVOCATION_MS. */
+/* Ends the revocations that have timed out. */
 void assignment_expire(struct iggy_assignment *a, int64_t now_ms);
 #endif

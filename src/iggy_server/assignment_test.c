@@ -37,7 +37,7 @@ static void fixture_init(struct fixture *f, uint32_t partitions_count) {
 
 static void commit(struct fixture *f, uint32_t partition, int64_t offset) {
     f->committed[partition] = offset;
-    assignment_note_commit(&f->a, partition, &f->offsets);
+    assignment_note_commit(&f->a, partition, &f->offsets, f->now_ms);
 }
 
 /* The partitions of each member, such as "[0 1r][2]"; r: revoked. */
@@ -89,9 +89,9 @@ TEST(a_new_member_gets_the_lowest_free_id_and_its_place_in_the_round) {
 TEST(only_a_partition_with_uncommitted_messages_is_revoked_and_the_last_commit_moves_it) {
     struct fixture f;
     fixture_init(&f, 6);
-    assignment_note_poll(&f.a, 5, 9);
-    assignment_note_poll(&f.a, 5, 2); /* a look back */
-    assignment_note_poll(&f.a, 4, 9);
+    assignment_note_poll(&f.a, 5, 9, false);
+    assignment_note_poll(&f.a, 5, 2, false); /* a look back */
+    assignment_note_poll(&f.a, 4, 9, false);
     commit(&f, 4, 9);
 
     join(&f, 1);
@@ -109,7 +109,7 @@ TEST(each_revocation_ends_after_its_own_timeout) {
     struct fixture f;
     fixture_init(&f, 3);
     for (uint32_t i = 0; i < 3; i++)
-        assignment_note_poll(&f.a, i, 0);
+        assignment_note_poll(&f.a, i, 0, false);
     join(&f, 1);
     f.now_ms += 10;
     join(&f, 2);
@@ -123,11 +123,32 @@ TEST(each_revocation_ends_after_its_own_timeout) {
     assignment_release(&f.a);
 }
 
+TEST(a_revocation_of_prefetched_messages_lasts_only_while_commits_come) {
+    struct fixture f;
+    fixture_init(&f, 6);
+    assignment_note_poll(&f.a, 5, 99, false);
+    assignment_note_poll(&f.a, 4, 99, true);
+    assignment_note_poll(&f.a, 3, 99, true);
+    join(&f, 1);
+
+    const int64_t start_ms = f.now_ms;
+    for (; f.now_ms < start_ms + ASSIGNMENT_REVOCATION_MS; f.now_ms += 1000) {
+        assignment_expire(&f.a, f.now_ms);
+        const bool has_moved = f.now_ms >= start_ms + ASSIGNMENT_PREFETCHED_MS;
+        CHECK_TEXT(shown(&f), has_moved ? "[0 1 2 4r 5r][3]" : "[0 1 2 3r 4r 5r][]");
+        commit(&f, 4, f.committed[4] + 1);
+    }
+
+    assignment_expire(&f.a, f.now_ms);
+    CHECK_TEXT(shown(&f), "[0 1 2][3 5 4]");
+    assignment_release(&f.a);
+}
+
 TEST(a_leave_of_the_owner_or_of_the_successor_ends_a_revocation) {
     for (int leaver = 0; leaver < 2; leaver++) {
         struct fixture f;
         fixture_init(&f, 2);
-        assignment_note_poll(&f.a, 1, 0);
+        assignment_note_poll(&f.a, 1, 0, false);
         join(&f, 1);
         CHECK_TEXT(shown(&f), "[0 1r][]");
 
@@ -187,7 +208,7 @@ TEST(each_partition_has_one_owner_after_any_sequence_of_events) {
         } else if (event < 7) {
             commit(&f, partition, step);
         } else if (assignment_ownership(&f.a, m, partition) == OWNERSHIP_POLL) {
-            assignment_note_poll(&f.a, partition, step);
+            assignment_note_poll(&f.a, partition, step, step % 2);
         }
 
         check_one_owner_each(&f);

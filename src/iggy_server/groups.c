@@ -642,13 +642,13 @@ void groups_forget_session(struct iggy_groups *g, uint64_t session_number) {
 /* ---- events that move partitions ---- */
 
 bool groups_note_poll(struct iggy_groups *g, const struct topic *t, uint32_t group_id,
-                      uint64_t session_number, uint32_t partition, int64_t offset) {
+                      uint64_t session_number, uint32_t partition, int64_t offset, bool may_prefetch) {
     struct iggy_identifier id = iggy_by_id(group_id);
     pthread_mutex_lock(&g->lock);
     const struct member *m = member_find(g, t, &id, session_number);
     const bool may_poll = member_ownership(m, partition) == OWNERSHIP_POLL;
     if (may_poll)
-        assignment_note_poll(&m->group->assignment, partition, offset);
+        assignment_note_poll(&m->group->assignment, partition, offset, may_prefetch);
     pthread_mutex_unlock(&g->lock);
     return may_poll;
 }
@@ -659,7 +659,7 @@ void groups_note_commit(struct iggy_groups *g, const struct topic *t, uint32_t g
     pthread_mutex_lock(&g->lock);
     struct topic_group *group = group_find(g, t, &id);
     if (group)
-        assignment_note_commit(&group->assignment, partition, &reader.offsets);
+        assignment_note_commit(&group->assignment, partition, &reader.offsets, clock_ms());
     pthread_mutex_unlock(&g->lock);
 }
 

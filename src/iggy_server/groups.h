@@ -20,7 +20,7 @@
 #define GROUPS_MAX             100000
 #define GROUPS_MEMBERS_MAX     100000
 #define GROUPS_PER_SESSION_MAX 1000
-#define GROUPS_ASSIGNED_MAX    1000000 /* partitions of all groups that have members; 56 bytes each */
+#define GROUPS_ASSIGNED_MAX    1000000 /* partitions of all groups that have members; 80 bytes each */
 
 struct iggy_groups;
 
@@ -38,10 +38,11 @@ enum ownership groups_ownership(struct iggy_groups *g, const struct topic *t, ui
 
 /*
  * Call before a member gets a partition's messages, up to this offset. False: it may no longer poll the
- * partition, and must not get them.
+ * partition, and must not get them. may_prefetch: see ASSIGNMENT_PREFETCHED_MS.
  */
 bool groups_note_poll(struct iggy_groups *g, const struct topic *t, uint32_t group_id,
-                      uint64_t session_number, uint32_t partition, int64_t offset) MUST_USE;
+                      uint64_t session_number, uint32_t partition, int64_t offset,
+                      bool may_prefetch) MUST_USE;
 /* Call after the group's offset was stored. A revoked partition may then go to its successor. */
 void groups_note_commit(struct iggy_groups *g, const struct topic *t, uint32_t group_id, uint32_t partition);
 /* Call after all messages of the topic were deleted. Its revoked partitions go to their successors. */

@@ -316,7 +316,7 @@ TEST(a_revocation_times_out_without_any_call_of_the_old_owner) {
     fixture_open(&f, test_dir(), 2);
     const struct iggy_identifier g = iggy_by_id(create(&f, "g"));
     CHECK_EQ(join(&f, "g", ALICE), 0);
-    CHECK(groups_note_poll(f.groups, f.topic, g.id, ALICE, 1, 7));
+    CHECK(groups_note_poll(f.groups, f.topic, g.id, ALICE, 1, 7, false));
 
     CHECK_EQ(groups_join(f.groups, f.topic, &g, BOB, clock_ms() - ASSIGNMENT_REVOCATION_MS), 0);
     CHECK_TEXT(synced(&f, "g", BOB), "3: 1");
@@ -329,7 +329,7 @@ TEST(polls_of_a_group_that_has_become_empty_delay_no_later_member) {
     fixture_open(&f, test_dir(), 2);
     const uint32_t id = create(&f, "g");
     CHECK_EQ(join(&f, "g", ALICE), 0);
-    CHECK(groups_note_poll(f.groups, f.topic, id, ALICE, 1, 7));
+    CHECK(groups_note_poll(f.groups, f.topic, id, ALICE, 1, 7, false));
     groups_forget_session(f.groups, ALICE);
 
     CHECK_EQ(join(&f, "g", BOB), 0);

@@ -1,5 +1,7 @@
 /* Consumer groups as clients of both protocols see them. */
+#include "base/clock.h"
 #include "iggy/batch.h"
+#include "iggy_server/groups.h"
 #include "iggy_server/peer_test.h"
 #include "testing/test.h"
 
@@ -341,6 +343,28 @@ TEST(a_partition_that_is_deleted_and_recreated_awaits_no_commit) {
     join(&h.new);
     CHECK_EQ(synced(&h.new, "g"), 1);
     handover_stop(&h);
+}
+
+TEST(only_the_messages_of_a_poll_that_can_wait_count_as_prefetched) {
+    const struct iggy_poll_messages_deferred_req deferred = {
+        .poll = poll_of(MOVED), .min_count = 1, .bytes_max = 1 << 20};
+    const struct iggy_identifier g = named("g");
+    for (int can_wait = 0; can_wait < 2; can_wait++) {
+        struct handover h;
+        handover_start(&h, IGGY_0_12_2);
+        if (can_wait)
+            CHECK_EQ(peer_call(&h.old, IGGY_CMD_poll_messages_deferred, &deferred, NULL), 0);
+        else
+            CHECK_EQ(polled(&h.old, deferred.poll), 2);
+
+        struct topic *t = store_topic_find(h.rig.server->settings.store, STR("s"), STR("t"));
+        CHECK_EQ(
+            groups_join(h.rig.server->groups, t, &g, h.new.session, clock_ms() - ASSIGNMENT_PREFETCHED_MS),
+            0);
+        topic_unref(t);
+        CHECK_EQ(synced(&h.new, "g"), can_wait);
+        handover_stop(&h);
+    }
 }
 
 /* Starts a request of the old owner that waits, moves the partition, and ends the wait with a message in it. */

@@ -200,12 +200,13 @@ static void poll_on_committed(struct op *op) {
  */
 static bool poll_claim(struct poll *p) {
     const struct command *cmd = p->cmd;
+    const bool may_prefetch = cmd->type->code != IGGY_CMD_poll_messages; /* readers use the polls that wait */
     bool owns_all = true;
     for (int32_t i = 0; i < p->parts_count && p->consumer.kind == IGGY_CONSUMER_GROUP && !p->is_wait; i++) {
         struct poll_part *part = &p->parts[i];
         if (part->cut.count > 0 &&
             !groups_note_poll(cmd->server->groups, cmd->topic, p->consumer_number, cmd->session->number,
-                              part->partition_id, (int64_t)part->cut.offset - 1)) {
+                              part->partition_id, (int64_t)part->cut.offset - 1, may_prefetch)) {
             part->code = IGGY_ERR_CONSUMER_GROUP_PARTITION_NOT_OWNED;
             owns_all = false;
         }
