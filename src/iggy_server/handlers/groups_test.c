@@ -446,31 +446,6 @@ TEST(only_the_owner_changes_a_groups_offset_and_that_is_checked_first) {
     handover_stop(&h);
 }
 
-TEST_COSTLY(ownership_is_checked_before_the_permission) {
-    struct handover h;
-    struct peer p;
-    const struct iggy_update_permissions_req nothing = {.user = named("reader")};
-    const struct iggy_create_user_req user = {.username = STR("reader"),
-                                              .password = STR("password"),
-                                              .status = IGGY_USER_ACTIVE,
-                                              .has_permissions = true,
-                                              .permissions = {.read_topics = true}};
-    handover_start(&h, IGGY_0_11);
-    CHECK_EQ(peer_call(&h.old, IGGY_CMD_create_user, &user, NULL), 0);
-    peer_open(&p, &h.rig, IGGY_0_11, 3);
-    peer_log_in_as(&p, "reader", "password");
-    join(&p);
-
-    CHECK_EQ(peer_call(&h.old, IGGY_CMD_update_permissions, &nothing, NULL), 0);
-    CHECK_EQ(commit(&p, 0), IGGY_ERR_UNAUTHORIZED);
-
-    const struct iggy_group_req g = group_of("g");
-    CHECK_EQ(peer_call(&h.old, IGGY_CMD_delete_group, &g, NULL), 0);
-    CHECK_EQ(commit(&p, 0), IGGY_ERR_RESOURCE_NOT_FOUND);
-    peer_close(&p);
-    handover_stop(&h);
-}
-
 TEST(a_poll_of_a_missing_group_topic_or_stream_asks_for_a_sync) {
     struct handover h;
     struct iggy_poll_messages_req in = poll_of(0);

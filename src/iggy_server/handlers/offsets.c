@@ -42,16 +42,6 @@ static uint32_t target_find(struct command *cmd, const struct iggy_consumer *con
     return code;
 }
 
-/* Only the partition's owner changes a group's offset (L-60). */
-static bool may_change(const struct command *cmd, const struct iggy_store_consumer_offset_req *in) {
-    struct iggy_groups *groups = cmd->server->groups;
-    uint32_t id;
-    return in->consumer.kind != IGGY_CONSUMER_GROUP ||
-           (!groups_find(groups, cmd->topic, &in->consumer.id, &id) &&
-            groups_ownership(groups, cmd->topic, id, cmd->session->number, in->partition.id) !=
-                OWNERSHIP_NONE);
-}
-
 /* For changes, which have one error for everything that is missing, except for an external group. 0; 20, 41, 87, 5000, 5003. */
 static uint32_t target_find_for_change(struct command *cmd, const struct iggy_store_consumer_offset_req *in,
                                        struct offset_target *t) {
@@ -64,8 +54,10 @@ static uint32_t target_find_for_change(struct command *cmd, const struct iggy_st
         return IGGY_ERR_RESOURCE_NOT_FOUND;
     if (!code && cmd->version >= IGGY_0_12_0)
         code = partition_check(cmd, in->partition.id, cmd->header.partition_incarnation);
-    if ((!code || code == IGGY_ERR_UNAUTHORIZED) && !may_change(cmd, in))
-        return IGGY_ERR_RESOURCE_NOT_FOUND;
+    if (!code && in->consumer.kind == IGGY_CONSUMER_GROUP &&
+        groups_ownership(cmd->server->groups, cmd->topic, t->number, cmd->session->number,
+                         in->partition.id) == OWNERSHIP_NONE)
+        return IGGY_ERR_RESOURCE_NOT_FOUND; /* only the partition's owner changes a group's offset (L-60) */
     return code;
 }
 
