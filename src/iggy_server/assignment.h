@@ -1,5 +1,5 @@
 /*
- * Which member of an Iggy consumer group owns which partition (L-62, L-63).
+ * Which member of an Iggy consumer group owns which partition (L-63, L-64).
  *
  * A member that joins takes partitions from the members that have more than their share. If the group has polled
  * messages of such a partition and not committed them, the partition is revoked first: its owner may commit but
