@@ -72,7 +72,7 @@ def read_tlv(data):
 
 def batch(messages, origin, broken=None):
     """messages: (id, origin time in us, payload, user headers as bytes) each. broken: "message" or "batch" has a wrong checksum."""
-    frames, sums = b"", b""
+    frames, sums = bytearray(), bytearray()
     for delta, (identity, time_us, payload, headers) in enumerate(messages):
         rest = identity.to_bytes(16, "little") + struct.pack("<IIIIQ", delta, time_us - origin, len(headers), len(payload), 0) + payload + headers
         checksum = b"\1" * 8 if broken == "message" else struct.pack("<Q", xxh3(rest))
@@ -204,7 +204,7 @@ class Connection:
 
     def receive(self, seconds=None):
         self.socket.settimeout(seconds or self.seconds)
-        data, want = b"", HEADER
+        data, want = bytearray(), HEADER
         try:
             while len(data) < want:
                 some = self.socket.recv(want - len(data))
@@ -215,7 +215,7 @@ class Connection:
                     (want,) = struct.unpack_from("<I", data, 48)
         except socket.timeout:
             raise Silence() from None
-        return data
+        return bytes(data)
 
     @staticmethod
     def decode(frame):
