@@ -515,13 +515,13 @@ class Probe:
 
 
 def exceptions():
-    """{fact: (what our server shows, why)}"""
+    """{fact: (what our server shows, the subject in the manual's table of differences)}"""
     found = {}
     with open(os.path.join(HERE, "exceptions.txt"), encoding="utf-8") as file:
         for line in file:
             if line.strip() and not line.startswith("#"):
-                fact, seen, why = (part.strip() for part in line.split("|"))
-                found[fact] = (seen, why)
+                fact, seen, subject = (part.strip() for part in line.split("|"))
+                found[fact] = (seen, subject)
     return found
 
 

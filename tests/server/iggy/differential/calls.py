@@ -14,6 +14,7 @@ LONG_AGO_US = 1_600_000_000 * 10**6  # the usual origin time, which does not dep
 
 BY_OFFSET, BY_TIME, FIRST, LAST, NEXT = range(1, 6)
 ACTIVE, INACTIVE = 1, 2
+FLAGS = (10, 6, 4)  # how many permissions there are: global ones, for a stream, and for a topic
 RAW, STRING, BOOL, I64, U8, U32, U64 = 1, 2, 3, 7, 9, 11, 12  # kinds of options and of user headers
 
 
@@ -85,6 +86,11 @@ class Call(NamedTuple):
     @property
     def target(self) -> Target | None:
         return next((one for one in self.arguments if isinstance(one, Target)), None)
+
+    @property
+    def is_counted(self) -> bool:
+        """The other commands only prepare calls, and have no result."""
+        return self.command not in ("apply_retention", "discard", "disconnect", "restart")
 
     @property
     def consumer(self) -> Consumer | None:

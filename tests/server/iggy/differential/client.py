@@ -1,20 +1,18 @@
 """One connection. Each public method is a command of a Call: it sends a request, and returns the comparable
 part of the response. Ids, addresses and the offsets after a purge are translated in both directions."""
 
-import collections
 import math
 import struct
 from collections.abc import Callable
 from typing import Any
 
 from tests.server.iggy.differential import responses
-from tests.server.iggy.differential.calls import BOOL, BY_OFFSET, BY_TIME, I64, KAFKA, NEVER, STRING, U8, U32, U64, Consumer, Grants, Messages, Target
+from tests.server.iggy.differential.calls import BOOL, BY_OFFSET, BY_TIME, FLAGS, I64, KAFKA, NEVER, STRING, U8, U32, U64, Consumer, Grants, Messages, Target
 from tests.server.iggy.differential.responses import Fields, Reader, by_name
+from tests.server.iggy.differential.translation import Translation
 from tests.support import wire
 from tests.support.wire import ident, maybe_partition, name
 
-SECONDS = 60  # for a response
-NO_SUCH_ID = 999
 OWN_PREFIXES = (KAFKA, "__")  # of streams and topics that a broker or this test makes for itself
 WIDTHS = {BOOL: 1, U8: 1, U32: 4, I64: 8, U64: 8}
 
@@ -35,49 +33,10 @@ def encode_options(options: Options) -> bytes:
     return wire.tlv(((STRING, key.encode()), typed(value)) for key, value in options)
 
 
-class Translation:
-    """What the clients of one server share. Partitions are (stream, topic, number)."""
-
-    def __init__(self, address: str, is_log: bool) -> None:
-        self.address, self.is_log = address, is_log
-        self.root: wire.Connection  # looks up ids
-        self.ends: dict[tuple[Any, ...], int] = {}  # the server's next offset in each partition
-        self.bases: collections.Counter[tuple[Any, ...]] = collections.Counter()  # the offset that counts as 0
-        self.tokens: dict[str, bytes] = {}
-
-    def id_of(self, code: int, body: bytes) -> int:
-        try:
-            return Reader(self.root.read(code, body) or u32(NO_SUCH_ID)).number()
-        except wire.Refusal:
-            return NO_SUCH_ID
-
-    def ids(self, target: Target) -> list[int]:
-        path = [ident(part) for part in target.names if part is not None]
-        return [self.id_of(code, b"".join(path[: depth + 1])) for depth, code in enumerate((200, 300)[: len(path)])]
-
-    def base(self, target: Target) -> int:
-        return self.bases[(*target.names, target.partition or 0)]
-
-    def note_write(self, target: Target, offset: int, count: int) -> int:
-        """Returns the translated offset."""
-        self.ends[(*target.names, target.partition)] = offset + count
-        return offset - self.base(target)
-
-    def note_purge(self, target: Target) -> None:
-        """Only the log's offsets continue."""
-        for place, end in self.ends.items():
-            if self.is_log and place[0] == target.stream and target.topic in (None, place[1]):
-                self.bases[place] = end
-
-    def note_new_partitions(self, target: Target, first: int) -> None:
-        for place in [place for place in self.ends if place[:2] == target.names and place[2] >= first]:
-            del self.ends[place], self.bases[place]
-
-
 class Client:
     def __init__(self, known: Translation) -> None:
         self.known = known
-        self.connection = wire.Connection(known.address, SECONDS)
+        self.connection = known.connect()
         self.read, self.write = self.connection.read, self.connection.call
 
     def _path(self, target: Target) -> bytes:
@@ -336,7 +295,7 @@ class Client:
         if grants is None:
             return b"\0"
 
-        everywhere, of_stream, of_topic = (bytes(flag in some for flag in range(size)) for some, size in zip(grants, (10, 6, 4), strict=True))
+        everywhere, of_stream, of_topic = (bytes(flag in some for flag in range(size)) for some, size in zip(grants, FLAGS, strict=True))
         stream, topic = self.known.ids(target)
         topics = b"\1" + u32(topic) + of_topic + b"\0" if grants.of_topic else b"\0"
         streams = b"\1" + u32(stream) + of_stream + topics + b"\0" if grants.of_stream or grants.of_topic else b"\0"

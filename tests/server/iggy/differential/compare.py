@@ -43,7 +43,8 @@ class Findings:
 
     def judge(self, where: str, call: Call, apache: Any, log: Any) -> bool:
         """False if a difference is not accepted."""
-        self.calls[call.command, is_refusal(apache)] += 1
+        if call.is_counted:
+            self.calls[call.command, is_refusal(apache)] += 1
         is_right = True
 
         for field, values in differences(apache, log):

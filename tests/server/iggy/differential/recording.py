@@ -10,7 +10,8 @@ from tests.server.iggy.differential.sides import apache_side
 from tests.support.wire import xxh32
 
 FOLDER = Path(__file__).with_name("recorded")
-RECORDED = {0: 0, 1: 500, 2: 500}  # the calls of each seed in FOLDER; the tour has its own length
+RECORDED = (0, 1, 2, 3)  # the seeds in FOLDER
+CALLS = 500  # of each, at least
 
 Results = list[tuple[Call, Any]]
 
@@ -47,6 +48,7 @@ def record(seed: int, calls: int, folder: str, program: str | None = None) -> Re
 
 def write(path: Path, results: Results) -> None:
     lines = (f"{_mark(call)} {json.dumps(result, ensure_ascii=False, separators=(',', ':'))}\n" for call, result in results)
+    path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text("".join(lines), encoding="utf-8")
 
 

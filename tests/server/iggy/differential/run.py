@@ -26,7 +26,6 @@ def run_seed(seed: int, options: argparse.Namespace, findings: Findings) -> None
         else:
             results = recording.record(seed, options.calls, f"{folder}/apache", options.program)
         if kept and not kept.exists():
-            kept.parent.mkdir(parents=True, exist_ok=True)
             recording.write(kept, results)
 
         if options.trace:
@@ -38,7 +37,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=os.path.abspath, help="a build of iggy-gateway-kafka")
     parser.add_argument("seeds", type=seed_range, help="such as 7 or 1-20; seed 0 tries every edge case")
-    parser.add_argument("calls", type=int, nargs="?", default=500, help="for each seed, at least (500)")
+    parser.add_argument("calls", type=int, nargs="?", default=recording.CALLS, help="for each seed, at least (%(default)s)")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="saves the results of Apache's server there, and uses those that exist")
     parser.add_argument("--trace", action="store_true", help="prints each call with the result of Apache's server")
     options = parser.parse_args()

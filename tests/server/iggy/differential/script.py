@@ -30,7 +30,7 @@ class Script:
         words = (self.connection != ROOT and on is None and "as a user", *self._circumstances(call), case)
         call = call._replace(case=", ".join(filter(None, words)))
 
-        self.calls += 1
+        self.calls += call.is_counted
         result = self.answer(call)
         if not is_refusal(result):
             self._follow(call, result)
@@ -84,9 +84,6 @@ class Script:
             case "send" | "produce":
                 count = arguments[1].count if call.command == "send" else arguments[2]
                 self.ends[target.names][result["partition"]] = result["offset"] + count
-            case "send_in_turn":
-                for one, counts in zip(arguments[0], result, strict=True):
-                    self.ends[one.names] = [end + count for end, count in zip(self.ends[one.names], counts, strict=True)]
 
     # ---- choices ----
 
@@ -98,7 +95,7 @@ class Script:
 
     def some(self, cases: Sequence[Any], count: int = 1) -> Sequence[Any]:
         """The tour takes all."""
-        return cases if self.is_tour and self.connection == ROOT else self.dice.sample(cases, count)
+        return cases if self.is_tour else self.dice.sample(cases, count)
 
     def any_topic(self) -> Target:
         return Target(self.one_of(*STREAMS), self.one_of(*TOPICS), None, self.chance(0.15))

@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from tests.server.iggy.differential.calls import KAFKA, LONG_AGO_US, MEMBERS, MIB, NEVER, OWN_TOKEN, ROOT, Call, Messages, Target, is_refusal
-from tests.server.iggy.differential.client import SECONDS, Client, Translation
+from tests.server.iggy.differential.client import Client
+from tests.server.iggy.differential.translation import SECONDS, Translation
 from tests.support import kwire, wire
 from tests.support.apache import Apache
 from tests.support.bridge import gateway
@@ -17,7 +18,6 @@ from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
 from tests.support.wait import TimedOut, wait_until
 
 RETENTION_CHECK_MS = 100
-TRANSIENT = ("error 57", "error 58")
 OWN_STREAM = Target("__differential")
 
 
@@ -165,9 +165,7 @@ class ApacheSide(Side):
         return self.gateway.bootstrap
 
     def perform(self, call: Call) -> Any:
-        # The logout of a closed connection makes the server refuse other changes for a moment. SDKs repeat them.
-        attempt = super().perform
-        (result,) = wait_until(lambda: [found for found in [attempt(call)] if found not in TRANSIENT], str(call), SECONDS)
+        result = super().perform(call)
 
         # A group's commit can complete the move of a partition to another member.
         if (call.command in self.DEFERRED or (call.consumer and call.consumer.is_group)) and not is_refusal(result):

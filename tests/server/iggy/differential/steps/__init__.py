@@ -26,10 +26,9 @@ ORDINARY = {
 
 def as_user(script: Script) -> None:
     """Ordinary steps, mostly on the topic for which the user has permissions."""
-    for _ in range(12 if script.is_tour else 1):
-        with users.limited_user(script):
-            for step in script.dice.choices(list(ORDINARY), k=6):
-                step(script)
+    with users.limited_user(script, script.topic(), users.random_grants(script) if script.chance(0.95) else None):
+        for step in script.dice.choices(list(ORDINARY), k=6):
+            step(script)
 
 
 WEIGHTS = ORDINARY | {
@@ -38,7 +37,7 @@ WEIGHTS = ORDINARY | {
     topics.odd_partition_counts: 0.5,
     topics.topic_options: 1.5,
     topics.other_options: 0.3,
-    messages.send_in_turn: 2,
+    messages.send_in_turn: 0.5,
     messages.produce: 2,
     messages.poll_by_time: 4,
     messages.look_back: 1.5,
@@ -52,6 +51,7 @@ WEIGHTS = ORDINARY | {
     sessions.refused_logins: 0.1,
     sessions.tokens: 1,
     sessions.restart: 0.4,
+    users.single_permission: 0.3,
     users.odd_users: 0.5,
     users.changes_under_a_session: 0.3,
 }

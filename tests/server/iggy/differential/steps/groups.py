@@ -20,8 +20,10 @@ def change_group(script: Script) -> None:
     is_member = script.chance(0.7) and script.succeeds("join_group", target, group)
 
     for _ in range(2):
-        partition = script.partition(target)
-        script.one_of(poll_as, change_offset_as)(script, partition.at(None) if script.chance(0.1) else partition, Consumer(group, True))
+        if script.chance(0.5):
+            poll_as(script, script.partition(target), Consumer(group, True))
+        else:
+            change_offset_as(script, target if script.chance(0.1) else script.partition(target), Consumer(group, True))
     if is_member:
         script.ask("leave_group", target, group)
 

@@ -50,13 +50,12 @@ def send(script: Script) -> None:
 
 def send_in_turn(script: Script) -> None:
     """As Iggy's SDK for Node, which leaves the choice of the partition to the server."""
-    first, second = (script.new_topic(topic, count).at(None) for topic, count in (("first", script.one_of(2, 4)), ("second", script.one_of(1, 2, 3))))
-    others = [Target(*names) for names, ends in sorted(script.ends.items()) if ends and names != first.names]
-    targets = (first, script.one_of(*others))
-    script.ask("send_in_turn", targets, tuple(len(script.ends[target.names]) for target in targets))
+    partitions = (script.one_of(2, 4), script.one_of(1, 2, 3))
+    targets = tuple(script.new_topic(f"turn-{index}", count).at(None) for index, count in enumerate(partitions))
 
-    script.ask("delete_topic", first)
-    script.ask("delete_topic", second)
+    script.ask("send_in_turn", targets, partitions)
+    for target in targets:
+        script.ask("delete_topic", target)
 
 
 def produce(script: Script) -> None:
@@ -101,6 +100,8 @@ def change_offset_as(script: Script, target: Target, consumer: Consumer, on: str
     how = script.one_of("store_offset", "store_offset", "get_offset", "delete_offset")
     ack = script.one_of(0, 1, 1)
     arguments = {"store_offset": (script.offset(target), ack), "delete_offset": (ack,)}.get(how, ())
+    if how != "store_offset" and script.chance(0.4):
+        script.ask("store_offset", target, consumer, 0, on=on)
     script.ask(how, target, consumer, *arguments, on=on)
 
 

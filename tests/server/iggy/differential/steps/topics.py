@@ -147,7 +147,8 @@ def topic_options(script: Script) -> None:
             script.ask("get_topic_options", target, (key,), case=f"{key}={value}")
         script.ask("discard", "topic", target)
 
-    for key, value in script.some([(key, value) for key, values in OPTION_VALUES.items() for value in values[: 5 if key in UPDATABLE else 1]]):
+    updates = [(key, value) for key, values in OPTION_VALUES.items() for value in values[: 5 if key in UPDATABLE else 1]]
+    for key, value in script.some(updates):
         script.new_topic(target.topic, 2, (("message_expiry", DAY_US), ("max_topic_size", 4 * 2**30)))
         if script.succeeds("update_topic", target, target.topic, ((key, value),), case=f"{key}={value}"):
             script.ask("get_topic_options", target, (key,), case=f"updated {key}={value}")
@@ -187,11 +188,12 @@ def fixed_differences(script: Script) -> None:
     script.ask("get_topic", target)
     script.ask("get_topic_options", target, ())
 
+    script.ask("get_offset", target, Consumer("plain", True))
     script.ask("create_group", target, "plain")
     script.ask("join_group", target, "plain")
     script.ask("poll", target.at(None), Consumer("plain", True), FIRST, 0, 1)
     script.ask("delete_topic", target)
-    script.ask("get_offset", target, Consumer(1))
+    script.ask("get_offset", Target(SPARE.stream, "missing", 0), Consumer(1))
 
 
 def remove_kafka_stream(script: Script) -> None:

@@ -3,7 +3,7 @@
 import contextlib
 from collections.abc import Iterator
 
-from tests.server.iggy.differential.calls import ACTIVE, INACTIVE, NEVER, ROOT, Grants
+from tests.server.iggy.differential.calls import ACTIVE, FIRST, FLAGS, INACTIVE, NEVER, ROOT, Consumer, Grants, Messages, Target
 from tests.server.iggy.differential.script import Script
 from tests.server.iggy.differential.steps.sessions import GUEST
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
@@ -13,34 +13,62 @@ USERS = ("ann", "bob")
 PASSWORD = "secret"
 
 
-def _grants(script: Script) -> Grants:
-    return Grants(*(tuple(script.dice.sample(range(flags), script.one_of(0, 0, 1, 1, 2))) for flags in (10, 6, 4)))
+def random_grants(script: Script) -> Grants:
+    return Grants(*(tuple(script.dice.sample(range(flags), script.one_of(0, 0, 1, 1, 2))) for flags in FLAGS))
 
 
 @contextlib.contextmanager
-def limited_user(script: Script) -> Iterator[None]:
-    """Calls in the block come from a user with a few random permissions."""
+def limited_user(script: Script, target: Target, grants: Grants | None) -> Iterator[None]:
+    """Calls in the block come from a user with these permissions, and mostly go to this topic."""
     if not script.has_session:
         script.ask("create_user", LIMITED, PASSWORD, ACTIVE)
         script.has_session = script.succeeds("login", LIMITED, PASSWORD, on=LIMITED)
 
-    script.favorite = script.topic()
-    script.ask("update_permissions", LIMITED, script.favorite, _grants(script) if script.chance(0.95) else None)
+    script.ask("update_permissions", LIMITED, target, grants)
 
-    script.connection = LIMITED
+    script.connection, script.favorite = LIMITED, target
     yield
     script.connection, script.favorite = ROOT, None
+
+
+def single_permission(script: Script) -> None:
+    """Each command that needs a permission, as a user who has only one."""
+    cases = [Grants(**{level: (flag,)}) for level, flags in zip(Grants._fields, FLAGS, strict=True) for flag in range(flags)]
+    stream, reader, group = Target("guarded"), Consumer(1), "guarded"
+
+    for grants in script.some(cases):
+        script.ask("create_stream", stream)
+        target = script.new_topic("guarded", stream=stream.stream)
+        script.ask("send", target, Messages())
+        script.ask("create_group", target, group)
+
+        calls = [
+            ("get_stats",), ("get_clients",), ("get_client", True), ("get_cluster_metadata",), ("get_users",), ("get_user", ROOT_USER),
+            ("update_user", LIMITED, False, LIMITED, None), ("create_user", "ab", PASSWORD, ACTIVE),
+            ("get_streams",), ("get_stream", stream), ("create_stream", stream), ("update_stream", stream, stream.stream),
+            ("get_topics", stream), ("get_topic", target), ("create_topic", target, 1), ("update_topic", target, target.topic),
+            ("poll", target, reader, FIRST, 0, 1), ("send", target, Messages()),
+            ("store_offset", target, reader, 0), ("get_offset", target, reader), ("delete_offset", target, reader),
+            ("get_groups", target), ("get_group", target, group), ("create_group", target, group), ("join_group", target, group),
+            ("sync_group", target, group), ("leave_group", target, group), ("delete_group", target, group),
+            ("create_partitions", target, 1), ("delete_partitions", target, 1), ("delete_segments", target, 0),
+            ("purge_topic", target), ("purge_stream", stream), ("delete_topic", target), ("delete_stream", stream),
+        ]  # fmt: skip
+        with limited_user(script, target, grants):
+            for call in calls:
+                script.ask(*call)
+        script.ask("discard", "stream", stream)
 
 
 def change_user(script: Script) -> None:
     user, is_numeric, status = script.one_of(*USERS), script.chance(0.2), script.one_of(ACTIVE, ACTIVE, INACTIVE)
     calls = [
         ("create_user", user, PASSWORD, status),
-        ("create_user", user, PASSWORD, status, (), script.topic(), _grants(script)),
+        ("create_user", user, PASSWORD, status, (), script.topic(), random_grants(script)),
         ("get_user", script.one_of(user, user, LIMITED, ROOT_USER), is_numeric),
         ("get_users",),
         ("update_user", user, is_numeric, script.one_of(None, user, LIMITED, ROOT_USER), script.one_of(None, status)),
-        ("update_permissions", user, script.topic(), script.one_of(None, _grants(script))),
+        ("update_permissions", user, script.topic(), script.one_of(None, random_grants(script))),
         ("change_password", user, is_numeric, script.one_of(PASSWORD, "wrong"), PASSWORD),
         ("get_tokens",),
         ("delete_user", user, is_numeric),
