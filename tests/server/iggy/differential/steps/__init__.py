@@ -39,7 +39,8 @@ WEIGHTS = ORDINARY | {
     topics.other_options: 0.3,
     messages.send_in_turn: 0.5,
     messages.produce: 2,
-    messages.poll_by_time: 4,
+    messages.poll_by_time: 6,
+    messages.both_protocols: 0.4,
     messages.look_back: 1.5,
     messages.odd_messages: 1,
     messages.broken_batches: 0.05,
@@ -62,7 +63,7 @@ def play(seed: int, calls: int, answer: Callable[[Call], Any]) -> None:
     script = Script(seed, answer)
     topics.begin(script)
 
-    for step in [*WEIGHTS, topics.fixed_differences] if seed == TOUR else ():
+    for step in [*WEIGHTS, topics.fixed_differences, deletions.other_segments, users.missing_and_forbidden] if seed == TOUR else ():
         step(script)
 
     script.is_tour = False

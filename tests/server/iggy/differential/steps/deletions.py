@@ -50,13 +50,23 @@ def delete_segments(script: Script) -> None:
         script.ask("store_offset", target, READER, 0, case="after delete_segments")
         script.ask("delete_topic", target)
 
-    if script.is_tour:
-        target = script.new_topic("segments", 1, SAVED_AT_ONCE)
-        for _ in range(4):
-            script.ask("send", target, Messages(1, 400_000))
-        script.ask("delete_segments", target, 1)
-        script.ask("poll", target, READER, FIRST, 0, 1, case="a batch crosses the segment size")
-        script.ask("delete_topic", target)
+
+def other_segments(script: Script) -> None:
+    """Where DeleteSegments differs."""
+    target = script.new_topic("segments", 1, SAVED_AT_ONCE)
+    for _ in range(4):
+        script.ask("send", target, Messages(1, 400_000))
+    script.ask("delete_segments", target, 1)
+    script.ask("poll", target, READER, FIRST, 0, 1, case="a batch crosses the segment size")
+    script.ask("delete_topic", target)
+
+    target = _filled(script, "segments", 1)
+    script.ask("store_offset", target, READER, 0)
+    script.ask("delete_segments", target, 1)
+    script.ask("store_offset", target, READER, SEGMENT.count)
+    script.ask("apply_retention")
+    script.ask("has_first_message", target, case="read after a blocked deletion")
+    script.ask("delete_topic", target)
 
 
 def retention(script: Script) -> None:

@@ -80,12 +80,30 @@ def poll(script: Script) -> None:
     poll_as(script, target.at(None) if script.chance(0.05) else target, script.one_of(*CONSUMERS))
 
 
+def _poll_by_time(script: Script, target: Target) -> None:
+    case = "Kafka's stream" if target.stream == KAFKA else ""
+    script.ask("poll_by_time", target, script.dice.randrange(script.end(target)), script.one_of(-1, 0, 0, 1), case=case)
+
+
 def poll_by_time(script: Script) -> None:
     filled = [Target(*names, number) for names, ends in sorted(script.ends.items()) for number, end in enumerate(ends) if end]
-    for _ in range(20 if script.is_tour else 2) if filled else ():
-        target = script.one_of(*filled)
-        case = "Kafka's stream" if target.stream == KAFKA else ""
-        script.ask("poll_by_time", target, script.dice.randrange(script.end(target)), script.one_of(-1, 0, 0, 1), case=case)
+    if filled:
+        _poll_by_time(script, script.one_of(*filled))
+
+
+def both_protocols(script: Script) -> None:
+    """Polls by time in a partition with batches of Kafka and of Iggy clients."""
+    target = script.new_topic("mixed", stream=KAFKA)
+    for _ in range(12):
+        if script.chance(0.6):
+            script.ask("produce", target, script.dice.getrandbits(32), 3, script.one_of(*CODECS))
+        else:
+            script.ask("send", target, Messages(3))
+
+    for _ in range(30 if script.is_tour else 8):
+        _poll_by_time(script, target)
+    script.ask("poll", target, CONSUMERS[0], FIRST, 0, 100)
+    script.ask("delete_topic", target)
 
 
 def look_back(script: Script) -> None:

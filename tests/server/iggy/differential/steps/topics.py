@@ -12,8 +12,8 @@ ODD_NAMES = {
 }  # fmt: skip
 OPTION_VALUES = {
     "message_expiry": [
-        0, 1, 1500, DAY_US, 2**63, NEVER, (U32, 5000), (I64, 5000), "7 days", "2days 30m", "1month", "1y", "1w", "1.5h", "500ms", "10us",
-        "5000000", "0", "unlimited", "none", "never", "server_default", "NONE", "soon", "-1s",
+        0, 1, 1500, DAY_US, 2**63, NEVER, (U32, 5000), (I64, 5000), "7 days", "2days 30m", "1month", "1y", "200y", "1w", "1.5h", "500ms", "10us",
+        "5000000", "0", "unlimited", "none", "never", "never_expire", "default", "server_default", "NONE", "soon", "-1s",
     ],
     "max_topic_size": [
         0, 1000, 2**30 - 1, 2**30, 10**10 + 1, 2**63, NEVER, (U32, 2**31), "20 GiB", "1.5 GB", "2gb", "2G", "3000000000", "80 Gbit", "0",

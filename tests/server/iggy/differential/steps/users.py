@@ -60,6 +60,20 @@ def single_permission(script: Script) -> None:
         script.ask("discard", "stream", stream)
 
 
+def missing_and_forbidden(script: Script) -> None:
+    """Which of two errors a call gets."""
+    target = script.new_topic("guarded")
+    with limited_user(script, target, None):
+        for missing in (target.at(1), target._replace(topic="missing"), target._replace(stream="missing")):
+            for call in (("send", Messages()), ("store_offset", Consumer(1), 0), ("get_offset", Consumer(1)), ("poll", Consumer(1), FIRST, 0, 1)):
+                script.ask(call[0], missing, *call[1:])
+        script.ask("delete_offset", target, Consumer("missing", True))
+
+        for call in (("get_user",), ("delete_user",), ("update_user", False, None, ACTIVE), ("change_password", False, PASSWORD, PASSWORD)):
+            script.ask(call[0], "missing", *call[1:])
+    script.ask("delete_topic", target)
+
+
 def change_user(script: Script) -> None:
     user, is_numeric, status = script.one_of(*USERS), script.chance(0.2), script.one_of(ACTIVE, ACTIVE, INACTIVE)
     calls = [
