@@ -7,7 +7,8 @@ from collections.abc import Callable
 from typing import Any
 
 from tests.server.iggy.differential import responses
-from tests.server.iggy.differential.calls import BOOL, BY_OFFSET, BY_TIME, FLAGS, I64, KAFKA, NEVER, STRING, U8, U32, U64, Consumer, Grants, Messages, Target
+from tests.server.iggy.differential.calls import BOOL, BY_OFFSET, BY_TIME, FLAGS, I64, KAFKA, NEVER, STRING, U8, U32, U64
+from tests.server.iggy.differential.calls import Consumer, Grants, Messages, Target
 from tests.server.iggy.differential.responses import Fields, Reader, by_name
 from tests.server.iggy.differential.translation import Translation
 from tests.support import wire
@@ -96,14 +97,18 @@ class Client:
     def get_clients(self) -> list[int]:
         return [found["groups"] for found in Reader(self.read(22)).until_end(responses.client) if self._is_me(found)]
 
-    def get_stats(self) -> Fields:
-        """The counts include the internal topics, so they are compared with the server's own lists."""
-        found, root = responses.stats(Reader(self.read(10))), self.known.root
-        streams = Reader(root.read(201)).until_end(responses.stream)
-        topics = [(one["name"], topic) for one in streams for topic in Reader(root.read(301, ident(one["name"]))).counted(responses.topic)]
-        groups = sum(len(Reader(root.read(601, ident(stream) + ident(topic["name"]))).until_end(responses.group)) for stream, topic in topics)
+    def _listed(self) -> dict[str, int]:
+        read = self.known.root.read
+        streams = [ident(one["name"]) for one in Reader(read(201)).until_end(responses.stream)]
+        topics = [(stream, topic) for stream in streams for topic in Reader(read(301, stream)).counted(responses.topic)]
+        groups = [one for stream, topic in topics for one in Reader(read(601, stream + ident(topic["name"]))).until_end(responses.group)]
+        return {"streams": len(streams), "topics": len(topics), "partitions": sum(topic["partitions"] for _, topic in topics), "groups": len(groups)}
 
-        listed = {"streams": len(streams), "topics": len(topics), "partitions": sum(topic["partitions"] for _, topic in topics), "groups": groups}
+    def get_stats(self) -> Fields:
+        """The counts include a gateway's internal topics, so they are compared with the server's own lists."""
+        listed, found = self._listed(), responses.stats(Reader(self.read(10)))
+        if listed != self._listed():  # the gateway has just created a topic
+            return self.get_stats()
         return {f"unlisted_{key}": found[key] - count for key, count in listed.items()} | {"has_clients": found["clients"] > 0}
 
     def get_cluster_metadata(self) -> list[Fields]:
@@ -175,7 +180,9 @@ class Client:
             return None
 
         shown = {key: found[0][key] for key in ("expiry", "compression", "max_size")}
-        return shown | {f"{part} {key}": value for part in ("explicit", "derived") for key, value in found[0][part].items() if keys is None or key in keys}
+        for part in ("explicit", "derived"):
+            shown |= {f"{part} {key}": value for key, value in found[0][part].items() if keys is None or key in keys}
+        return shown
 
     def get_untranslated(self, target: Target, field: str) -> int | None:
         """A field of a partition, as the server gives it."""
@@ -210,12 +217,12 @@ class Client:
         return {"partition": partition, "offset": self.known.note_write(target.at(partition), offset, messages.count)}
 
     def send_in_turn(self, targets: tuple[Target, ...], partitions: tuple[int, ...]) -> list[list[int]]:
-        """Balanced sends to one topic after the other, for whole rounds. Counts the messages of each partition."""
+        """Whole rounds of balanced sends to the topics in turn. Counts the messages of each partition."""
         sent = [[self.send(target, Messages())["partition"] for target in targets] for _ in range(math.lcm(*partitions))]
         return [[[one[index] for one in sent].count(number) for number in range(count)] for index, count in enumerate(partitions)]
 
     def send_broken(self, target: Target, fault: str) -> None:
-        """fault: of wire.batch, "count" or "empty". Apache's server does not respond, so the wait for it is short."""
+        """fault: of wire.batch, "count" or "empty". Apache's server gives no response, so its wait is short."""
         messages = Messages(0 if fault == "empty" else 1)
         path = self._path(target) + wire.to_partition(target.partition) + u32(messages.count + (fault == "count"))
         batch = wire.batch(messages.build(), messages.origin_us, fault)
@@ -235,7 +242,7 @@ class Client:
         return {"partition": partition, "current": max(current - base, 0), "count": count} | responses.messages(found, base)
 
     def poll_by_time(self, target: Target, offset: int, later_us: int) -> Fields | None:
-        """Append times differ, so each server must agree with the time that it shows for the message at `offset`."""
+        """Each server must agree with the time that it shows itself for the message at `offset`."""
 
         def first(strategy: int, value: int) -> Fields | None:
             return next(iter(self._poll(target, Consumer(0), strategy, value, 1)[3]), None)
@@ -301,7 +308,9 @@ class Client:
         streams = b"\1" + u32(stream) + of_stream + topics + b"\0" if grants.of_stream or grants.of_topic else b"\0"
         return b"\1" + u32(len(everywhere + streams)) + everywhere + streams
 
-    def create_user(self, user: str, password: str, status: int, options: Options = (), target: Target | None = None, grants: Grants | None = None) -> Fields:
+    def create_user(
+        self, user: str, password: str, status: int, options: Options = (), target: Target | None = None, grants: Grants | None = None
+    ) -> Fields:
         body = name(user) + name(password) + bytes([status]) + self._permissions(target, grants) + encode_options(options)
         return responses.user(Reader(self.write(141, body)))
 

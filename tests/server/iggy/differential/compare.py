@@ -94,4 +94,5 @@ def compare(seed: int, results: Results, folder: str, findings: Findings, progra
                 findings.ignored += 1
             elif not findings.judge(where, call, apache, log):
                 has_changed = not call.command.startswith(READS) and not (is_refusal(apache) and is_refusal(log))
-                diverged |= {topic} if topic and has_changed else set()
+                if topic and has_changed:
+                    diverged.add(topic)

@@ -1,4 +1,4 @@
-"""The results of Apache's server for one seed, as text: a line for each call, with a hash of the call and JSON."""
+"""The results of Apache's server for one seed. A file has a line for each call: its hash, and JSON."""
 
 import json
 from pathlib import Path

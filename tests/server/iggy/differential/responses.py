@@ -112,8 +112,7 @@ def node(reader: Reader) -> Fields:
 
 def stats(reader: Reader) -> Fields:
     reader.numbers("Iff8Q")
-    counts = dict(zip(("streams", "topics", "partitions", "segments", "messages", "clients", "groups"), reader.numbers("4IQ2I"), strict=True))
-    return counts | {"hostname": reader.text("I")}
+    return dict(zip(("streams", "topics", "partitions", "segments", "messages", "clients", "groups"), reader.numbers("4IQ2I"), strict=True))
 
 
 def _digest(parts: list[bytes]) -> str:

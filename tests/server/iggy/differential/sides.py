@@ -90,7 +90,7 @@ class Side:
         """Closes the connection of a member, and waits until the group is without it."""
         before = self.root.get_group(target, group)["members"]
         self.disconnect(connection)
-        wait_until(lambda: self.root.get_group(target, group)["members"] < before, seconds=20)
+        wait_until(lambda: self.root.get_group(target, group)["members"] < before, seconds=SECONDS)
 
     def restart(self) -> None:
         self.close()
@@ -168,9 +168,11 @@ class ApacheSide(Side):
         result = super().perform(call)
 
         # A group's commit can complete the move of a partition to another member.
-        if (call.command in self.DEFERRED or (call.consumer and call.consumer.is_group)) and not is_refusal(result):
+        is_deferred = call.command in self.DEFERRED
+        if (is_deferred or (call.consumer and call.consumer.is_group)) and not is_refusal(result):
             self._settle()
-            self.changed |= {call.target.names} if call.command in self.DEFERRED and call.target else set()
+        if is_deferred and call.target and not is_refusal(result):
+            self.changed.add(call.target.names)
         return result
 
 

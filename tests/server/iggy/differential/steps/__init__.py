@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from tests.server.iggy.differential.calls import Call
-from tests.server.iggy.differential.script import TOUR, Script
+from tests.server.iggy.differential.script import Script
 from tests.server.iggy.differential.steps import deletions, groups, messages, sessions, topics, users
 
 # The steps that a user with few permissions takes too, and how often each is chosen.
@@ -58,19 +58,20 @@ WEIGHTS = ORDINARY | {
 }
 
 
+# These show fixed differences, so only the tour takes them.
+ONCE = (topics.fixed_differences, deletions.other_segments, users.missing_and_forbidden)
+
+
 def play(seed: int, calls: int, answer: Callable[[Call], Any]) -> None:
-    """Makes at least so many calls. answer: as for Script."""
+    """Makes at least so many calls; the tour has its own length. answer: as for Script."""
     script = Script(seed, answer)
     topics.begin(script)
 
-    for step in [*WEIGHTS, topics.fixed_differences, deletions.other_segments, users.missing_and_forbidden] if seed == TOUR else ():
-        step(script)
+    if script.is_tour:
+        for step in (*WEIGHTS, *ONCE, topics.remove_kafka_stream, users.change_root):
+            step(script)
+        return
 
-    script.is_tour = False
     while script.calls < calls:
         (step,) = script.dice.choices(list(WEIGHTS), list(WEIGHTS.values()))
         (step if len(script.ends) >= 2 else topics.create_topic)(script)
-
-    if seed == TOUR:
-        topics.remove_kafka_stream(script)
-        users.change_root(script)

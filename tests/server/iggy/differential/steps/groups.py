@@ -10,9 +10,10 @@ GROUPS = ("billing", "audit")
 def change_group(script: Script) -> None:
     """With one member at most."""
     target, group = script.topic(), script.one_of(*GROUPS)
-    how = script.one_of("create_group", "create_group", "delete_group", "get_group", "sync_group", "leave_group", "get_groups", "use", "use", "use")
-    if how != "use":
-        script.ask(how, target, *[group][: how != "get_groups"])
+    if script.chance(0.1):
+        script.ask("get_groups", target)
+    if script.chance(0.6):
+        script.ask(script.one_of("create_group", "create_group", "delete_group", "get_group", "sync_group", "leave_group"), target, group)
         return
 
     if script.chance(0.7):
@@ -42,17 +43,20 @@ def _read(script: Script, target: Target, group: str, member: str) -> None:
 
 def _act(script: Script, target: Target, group: str, members: set[str]) -> None:
     member = script.one_of(*MEMBERS)
-    how = script.one_of(*4 * ["read"], "poll", "offset", "send", "leave", "lose", "resize", "join", "me") if member in members else "join"
+    how = script.one_of(*4 * ["read"], "poll", "offset", "send", "leave", "lose", "resize", "join", script.one_of("me", "purge")) if member in members else "join"
 
     match how:
         case "join":
-            members |= {member} if script.succeeds("join_group", target, group, on=member) else set()
+            script.ask("join_group", target, group, on=member)
+            members.add(member)
         case "leave":
             script.ask("leave_group", target, group, on=member)
         case "lose":
             script.ask("lose_member", member, target, group)
         case "resize":
             script.ask(script.one_of("create_partitions", "delete_partitions"), target, 1)
+        case "purge":
+            script.ask("purge_topic", target)
         case "read":
             _read(script, target, group, member)
         case "poll" | "offset":
@@ -64,7 +68,7 @@ def _act(script: Script, target: Target, group: str, members: set[str]) -> None:
 
     if how in ("leave", "lose"):
         members.remove(member)
-    if how in ("join", "leave", "lose", "resize"):
+    if how in ("join", "leave", "lose", "resize", "purge"):
         script.ask("get_group", target, group, case=f"after {how}")
 
 

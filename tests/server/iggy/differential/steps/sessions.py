@@ -11,7 +11,12 @@ VIEWS = [
     ("ping",), ("get_me",), ("get_client", True), ("get_client", False), ("get_clients",), ("get_stats",), ("get_cluster_metadata",),
     *(("describe_options", scope) for scope in range(5)),
 ]  # fmt: skip
-UNDECODED = {"snapshot": (11, b"\1\1\4"), "old login": (38, name("ann") + name("secret") + bytes(8)), "old token login": (44, name("token")), "unknown": (9999, b"")}
+UNDECODED = {  # the code and the body
+    "snapshot": (11, b"\1\1\4"),
+    "old login": (38, name("ann") + name("secret") + bytes(8)),
+    "old token login": (44, name("token")),
+    "unknown": (9999, b""),
+}
 
 
 def describe_server(script: Script) -> None:

@@ -60,7 +60,7 @@ def change_stream(script: Script) -> None:
 
 
 def _harmless_limits(script: Script, target: Target) -> tuple[tuple[str, int], ...]:
-    """They delete nothing. In Kafka's stream, any expiry would delete the messages, which have old origin times."""
+    """They delete nothing. In Kafka's stream any expiry would, because the origin times are old."""
     expiry = NEVER if target.stream == KAFKA else script.one_of(NEVER, DAY_US)
     limits = (("message_expiry", expiry), ("max_topic_size", script.one_of(NEVER, 60 * 2**30 + 1)))
     return tuple(limit for limit in limits if script.chance(0.3))
@@ -90,7 +90,8 @@ def change_topic(script: Script) -> None:
 def describe(script: Script) -> None:
     target = script.topic()
     stream = target._replace(topic=None)
-    views = [("get_topic", target), ("get_topic", target), ("get_topic_options", target, ()), ("get_topics", stream), ("get_stream", stream), ("get_streams",)]
+    views = [("get_topic", target), ("get_topic", target), ("get_topic_options", target, ())]
+    views += [("get_topics", stream), ("get_stream", stream), ("get_streams",)]
     for view in script.some(views):
         script.ask(*view)
 
@@ -197,7 +198,7 @@ def fixed_differences(script: Script) -> None:
 
 
 def remove_kafka_stream(script: Script) -> None:
-    """No step can follow."""
+    """No step can use this stream afterwards."""
     script.ask("update_stream", Target(KAFKA), "renamed", case="Kafka's stream")
     script.ask("update_stream", Target("renamed"), KAFKA, case="Kafka's stream")
     script.ask("delete_stream", Target(KAFKA), case="Kafka's stream")
