@@ -1,5 +1,6 @@
 /* purge_topic 305, delete_segments 503: they delete messages, with regard to the offsets of Iggy's consumers (L-36). */
 #include "base/mem.h"
+#include "iggy_server/groups.h"
 #include "iggy_server/handlers/resources.h"
 #include "iggy_server/owner.h"
 #include "store/store_offsets.h"
@@ -40,6 +41,8 @@ uint32_t topic_purge(struct command *cmd, struct topic *t) {
         st = store_offsets_owners_in(store, id, readers_add, &readers);
     for (int32_t i = 0; !st && i < readers.count; i++)
         st = store_offsets_remove(store, str_of(readers.items[i].owner), id, -1, NULL);
+    if (!st)
+        groups_note_purge(cmd->server->groups, t);
 
     mem_free(readers.items);
     return code_of_status(st);

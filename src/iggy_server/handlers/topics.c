@@ -315,6 +315,8 @@ void command_create_partitions(struct command *cmd) {
         code =
             topic_code(store_topic_grow(cmd->server->settings.store, cmd->topic,
                                         topic_partitions_count(cmd->topic) + (int32_t)in->partitions_count));
+    if (!code)
+        groups_note_resize(cmd->server->groups, cmd->topic);
     command_answer(cmd, code, NULL);
 }
 
@@ -327,5 +329,7 @@ void command_delete_partitions(struct command *cmd) {
         code = topic_code(
             store_topic_shrink(cmd->server->settings.store, cmd->topic,
                                topic_partitions_count(cmd->topic) - (int32_t)in->partitions_count));
+    if (!code)
+        groups_note_resize(cmd->server->groups, cmd->topic);
     command_answer(cmd, code, NULL);
 }
