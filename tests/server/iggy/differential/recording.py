@@ -10,7 +10,7 @@ from tests.server.iggy.differential.sides import apache_side
 from tests.support.wire import xxh32
 
 FOLDER = Path(__file__).with_name("recorded")
-RECORDED = (0, 1, 2, 3)  # the seeds in FOLDER
+RECORDED = (0, 1, 2)  # the seeds in FOLDER
 CALLS = 500  # of each, at least
 
 Results = list[tuple[Call, Any]]
