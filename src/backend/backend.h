@@ -302,6 +302,7 @@ struct backend_offset_part {
     uint64_t append_us;   /* for BY_APPEND; wall clock */
     int64_t count;        /* for BY_COUNT; at least 1 */
     int64_t offset;
+    int64_t searched_end; /* out of BY_APPEND: records from here on were appended during the search */
 };
 struct backend_offsets {
     struct backend_call;

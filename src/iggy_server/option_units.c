@@ -121,5 +121,5 @@ bool option_bytes(struct str text, uint64_t *out) {
 
 bool option_limit_bytes(struct str text, uint64_t *out) {
     *out = IGGY_NEVER;
-    return is_one_of(text, "unlimited|never_expire", false) || option_bytes(text, out);
+    return is_one_of(text, "unlimited|none|never_expire", true) || option_bytes(text, out);
 }

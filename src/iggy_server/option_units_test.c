@@ -41,17 +41,10 @@ TEST(durations_have_the_units_of_iggy) {
 
 TEST(sizes_have_the_units_of_iggy) {
     static const struct written_quantity rows[] = {
-        {"1.5 GB", 1500000000},
-        {"3000000000", 3000000000},
-        {"20 GiB", UINT64_C(20) << 30},
-        {"2G", 2000000000},
-        {"1 gb", 1000000000},
-        {"8 Gbit", 1000000000},
-        {"1.1 B", 2},
-        {"0.5 EiB", UINT64_C(1) << 59},
-        {"unlimited", IGGY_NEVER},
-        {"none", 0},
-        {"server_default", 0},
+        {"1.5 GB", 1500000000}, {"3000000000", 3000000000},     {"20 GiB", UINT64_C(20) << 30},
+        {"2G", 2000000000},     {"1 gb", 1000000000},           {"8 Gbit", 1000000000},
+        {"1.1 B", 2},           {"0.5 EiB", UINT64_C(1) << 59}, {"unlimited", IGGY_NEVER},
+        {"None", IGGY_NEVER},   {"server_default", 0},
     };
     check_all(option_limit_bytes, rows, COUNT_OF(rows));
 }

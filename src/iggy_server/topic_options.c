@@ -194,6 +194,13 @@ static uint64_t setting_number(const struct topic_settings *s, const char *key, 
     return found ? strtoull(found->value, NULL, 10) : otherwise;
 }
 
+/* One segment, but no more than Iggy's standard unless the topic has its own size. */
+static uint64_t size_min_bytes(const struct topic_settings *s, const struct topic_patch *patch) {
+    const uint64_t standard = option_find(IGGY_RESOURCE_TOPIC, patch->version, STR("segment_size"))->number;
+    const uint64_t applied = patch->rules ? (uint64_t)patch->rules->segment_bytes : standard;
+    return setting_number(s, SEGMENT_BYTES, applied < standard ? applied : standard);
+}
+
 uint32_t topic_settings_apply(struct topic_settings *s, struct topic_patch *patch) {
     const struct iggy_update_resource_req request = {.scope = IGGY_RESOURCE_TOPIC,
                                                      .options = patch->options,
@@ -204,6 +211,12 @@ uint32_t topic_settings_apply(struct topic_settings *s, struct topic_patch *patc
     struct tlv_entry e;
     bool changes = patch->created || patch->version < IGGY_0_12_0 || patch->reset_count > 0;
     patch->name = STR_NULL;
+
+    /* A limit of Kafka's can be below one segment. Clients see it, so they may send it back, or scale it. */
+    const bool is_limited = patch->rules && patch->rules->retention_bytes >= 0;
+    const uint64_t size_before =
+        setting_number(s, TOPIC_SIZE, is_limited ? (uint64_t)patch->rules->retention_bytes : IGGY_NEVER);
+
     uint32_t code = options_check(&request, patch->version, patch->created);
     while (!code && tlv_next(&left, &e) == ST_OK)
         code = option_apply(s, patch, &e, &changes);
@@ -217,10 +230,11 @@ uint32_t topic_settings_apply(struct topic_settings *s, struct topic_patch *patc
     }
     if (s->no_memory)
         return IGGY_ERR_TRANSIENT_NOT_ACCEPTED;
-    const struct option *segment = option_find(IGGY_RESOURCE_TOPIC, patch->version, STR("segment_size"));
-    bool fits =
-        setting_number(s, TOPIC_SIZE, IGGY_NEVER) >= setting_number(s, SEGMENT_BYTES, segment->number);
-    return fits ? 0 : IGGY_ERR_INVALID_TOPIC_SIZE;
+
+    const uint64_t least = size_min_bytes(s, patch);
+    return setting_number(s, TOPIC_SIZE, IGGY_NEVER) >= least || size_before < least
+               ? 0
+               : IGGY_ERR_INVALID_TOPIC_SIZE;
 }
 
 /* ---- showing ---- */

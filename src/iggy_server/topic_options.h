@@ -28,6 +28,7 @@ struct topic_patch {
     uint32_t reset_count;
     uint32_t version, partitions_count; /* version: the client's protocol */
     bool created;                       /* the topic is being created */
+    const struct topic_rules *rules;    /* that apply before the change; NULL for a new topic */
     struct str name;                    /* out: the new name in options (0.12), borrowed; len -1: none */
 };
 
@@ -36,7 +37,7 @@ void topic_settings_load(struct topic_settings *s, struct arena *a, const struct
 
 /*
  * Changes the settings as the client asks. 0; an error of options_check; 58: no memory, also in topic_settings_load; 4042: a value is not
- * allowed; 2014: the name is no text; 2018: replication_factor; 1019: max_topic_size is below segment_size; 3: an update of 0.12 that changes
+ * allowed; 2014: the name is no text; 2018: replication_factor; 1019: max_topic_size falls below segment_size; 3: an update of 0.12 that changes
  * nothing.
  */
 uint32_t topic_settings_apply(struct topic_settings *s, struct topic_patch *patch);

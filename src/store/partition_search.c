@@ -115,6 +115,15 @@ static enum status search_headers(struct partition *p, struct segment *s, struct
     return st;
 }
 
+/* As scan_resync, but without a later batch the scan moves to the offset `end`. */
+static enum status pass_damage(struct partition *p, const struct segment *s, int64_t end, struct scan *scan) {
+    partition_note_damage(p, s, scan->offset, scan->position, scan->read_error);
+    const enum status st = scan_resync(scan);
+    if (st == ST_NOT_FOUND)
+        scan->offset = end;
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
 /* Reads the headers of a segment up to the offset `to`, and notes their formats. ST_AGAIN: not finished. */
 static enum status survey(struct partition *p, struct segment *s, int64_t to, int64_t *bytes) {
     enum status st = segment_use(s, true);
@@ -131,13 +140,18 @@ static enum status survey(struct partition *p, struct segment *s, int64_t to, in
     struct batch_header h;
     scan_init(&scan, s->fd, &begin, atomic_load(&s->size_bytes));
     while (!st && scan.offset < to) {
+        const int64_t first = scan.offset, position = scan.position;
         st = *bytes < SURVEY_BYTES_MAX ? scan_next(&scan, &h, NULL) : ST_AGAIN;
-        if (st || scan.offset <= known_end)
+        if (st == ST_CORRUPT) { /* as the batch with which a repair fills the gap */
+            h.format = STORE_FORMAT_KAFKA;
+            st = pass_damage(p, s, to, &scan);
+        }
+        if (st || scan.offset <= MAX(first, known_end))
             continue;
 
-        *bytes += batch_stored_bytes(&h);
+        *bytes += scan.position - position;
         pthread_mutex_lock(&p->lock);
-        segment_note_format(s, h.format, h.base_offset, scan.offset);
+        segment_note_format(s, h.format, first, scan.offset);
         pthread_mutex_unlock(&p->lock);
     }
 
@@ -250,7 +264,7 @@ enum status partition_find_time(struct partition *p, int64_t from, int64_t times
     return partition_search(p, &wanted, base_offset_out, out);
 }
 
-int64_t partition_written_since(struct partition *p, int64_t wall_ms) {
+int64_t partition_written_since(struct partition *p, int64_t wall_ms, int64_t created_wall_ms) {
     int64_t offset = atomic_load(&p->end);
 
     for (bool is_later = true; is_later && offset > atomic_load(&p->start);) {
@@ -260,7 +274,8 @@ int64_t partition_written_since(struct partition *p, int64_t wall_ms) {
         pthread_mutex_unlock(&p->lock);
 
         int64_t written_ms = 0;
-        is_later = s && (segment_written_ms(s, &written_ms) || written_ms >= wall_ms - FILE_TIME_LAG_MS);
+        is_later = s && (segment_written_ms(s, &written_ms) || written_ms >= wall_ms - FILE_TIME_LAG_MS ||
+                         written_ms < created_wall_ms - FILE_TIME_LAG_MS);
         offset = is_later ? s->base_offset : offset;
         segment_unref(s);
     }

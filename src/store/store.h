@@ -468,9 +468,9 @@ enum status partition_search(struct partition *p, const struct store_search *wan
 
 /*
  * An offset before which all batches of an open partition were written before wall_ms, according to the times of
- * the files. A copy of the files can have other times.
+ * the files. A copy of the files can have other times, so one before the topic's creation counts as unknown.
  */
-int64_t partition_written_since(struct partition *p, int64_t wall_ms);
+int64_t partition_written_since(struct partition *p, int64_t wall_ms, int64_t created_wall_ms);
 
 /* Negative: not limited. */
 struct store_retention {

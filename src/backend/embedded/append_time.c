@@ -20,6 +20,7 @@ struct timed_batch {
 
 struct append_search {
     struct embedded *backend;
+    const struct topic *topic;
     struct partition *partition;
     uint64_t wall_us;
     int64_t deadline_ms;
@@ -78,7 +79,8 @@ static bool search_takes(struct append_search *q, const struct timed_batch *b) {
  */
 static int64_t search_low(const struct append_search *q) {
     const int64_t start = partition_start(q->partition);
-    const int64_t low = partition_written_since(q->partition, (int64_t)(q->wall_us / 1000));
+    const int64_t low = partition_written_since(q->partition, (int64_t)(q->wall_us / 1000),
+                                                topic_info(q->topic)->created_us / 1000);
     if (low <= start)
         return start;
 
@@ -93,7 +95,7 @@ static enum status search_iggy_batches(struct append_search *q) {
         const int64_t middle = low + (high - low) / 2;
         struct timed_batch b;
         enum status st = timed_batch_at(q->partition, middle, &b);
-        if (!st && b.is_kafka)
+        if (st == ST_CORRUPT || (!st && b.is_kafka)) /* damage among Kafka batches hides no Iggy batch */
             st = timed_batch_find(q, (struct store_search){middle, high, INT64_MIN, STORE_FORMAT_IGGY}, &b);
 
         if (st == ST_OUT_OF_RANGE && middle < partition_start(q->partition)) /* retention has passed it */
@@ -110,11 +112,12 @@ static enum status search_iggy_batches(struct append_search *q) {
     return ST_OK;
 }
 
-enum status append_time_find(struct embedded *b, struct partition *p, uint64_t wall_us, int64_t deadline_ms,
-                             int64_t *offset_out) {
+enum status append_time_find(struct embedded *b, const struct topic *t, struct partition *p,
+                             int64_t deadline_ms, struct backend_offset_part *part) {
+    const uint64_t wall_us = part->append_us;
     const int64_t end = partition_end(p);
     const int64_t wall_ms = wall_us > 0 ? (int64_t)((wall_us - 1) / 1000 + 1) : INT64_MIN;
-    struct append_search q = {b, p, wall_us, deadline_ms, .offset = end};
+    struct append_search q = {b, t, p, wall_us, deadline_ms, .offset = end};
     struct timed_batch first;
 
     enum status st = timed_batch_find(&q, (struct store_search){0, end, wall_ms, 0}, &first);
@@ -135,7 +138,9 @@ enum status append_time_find(struct embedded *b, struct partition *p, uint64_t w
         return st;
 
     const int64_t start = partition_start(p);
-    *offset_out = q.offset == end ? -1 : MAX(q.offset, start);
+    part->offset = q.offset == end ? -1 : MAX(q.offset, start);
+    part->searched_end = end;
+    part->timestamp_ms = -1;
     return ST_OK;
 }
 

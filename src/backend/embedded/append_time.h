@@ -5,17 +5,18 @@
 #ifndef BACKEND_EMBEDDED_APPEND_TIME_H
 #define BACKEND_EMBEDDED_APPEND_TIME_H
 
+#include "backend/backend.h"
 #include "store/store.h"
 
 struct embedded;
 
 /*
- * The offset of the first batch whose time is at least wall_us, or the log's start if that is later (L-44).
- * -1: there is none. ST_TIMED_OUT: the monotonic deadline_ms has passed, or the broker stops; a repeated search
- * continues. Others as partition_read.
+ * Answers a part with OFFSET_BY_APPEND: the first batch that is late enough, or the log's start if that is later
+ * (L-44). ST_TIMED_OUT: the monotonic deadline_ms has passed, or the broker stops; a repeated search continues.
+ * Others as partition_read.
  */
-enum status append_time_find(struct embedded *b, struct partition *p, uint64_t wall_us, int64_t deadline_ms,
-                             int64_t *offset_out) MUST_USE;
+enum status append_time_find(struct embedded *b, const struct topic *t, struct partition *p,
+                             int64_t deadline_ms, struct backend_offset_part *part) MUST_USE;
 
 /* The time of the batch with this offset, for store_retention.appended_ms. Statuses as partition_read. */
 enum status append_time_at(struct partition *p, int64_t offset, int64_t *wall_ms_out) MUST_USE;

@@ -102,13 +102,14 @@ static int make_old(const char *path, const struct stat *info, int kind, struct 
     return utimensat(AT_FDCWD, path, (const struct timespec[]){{1, 0}, {1, 0}}, 0);
 }
 
-TEST(iggy_batches_are_found_in_a_copy_that_has_lost_the_times_of_its_files) {
+TEST(batches_are_found_in_a_copy_that_has_lost_the_times_of_its_files) {
     struct rig rig;
     struct shown_log log = {0};
     const char *dir = test_dir();
     rig_open(&rig, dir, false);
     make_topic(&rig, "orders", 1);
-    append_some(&rig, &log, 20, 0);
+    append_some(&rig, &log, 40, 50);
+    append_records(&rig, "orders", 0, 1, 10, 1);
     rig_close(&rig);
 
     CHECK_EQ(nftw(dir, make_old, 8, FTW_PHYS), 0);

@@ -111,8 +111,7 @@ static enum status part_find(struct embedded *b, const struct topic *t, struct p
     case OFFSET_BY_COUNT:
         return offset_by_count(p, rules_of_topic(b, t).compacts, part);
     case OFFSET_BY_APPEND:
-        part->timestamp_ms = -1;
-        return append_time_find(b, p, part->append_us, deadline_ms, &part->offset);
+        return append_time_find(b, t, p, deadline_ms, part);
     }
     return ST_INVALID;
 }

@@ -158,10 +158,18 @@ static void poll_on_offsets(struct op *op) {
             poll_part_set_offset(p, part, p->offsets.parts[i].offset);
     }
 
+    /* Messages after the search can be late enough or not. Only a poll that waits gets them. */
+    const struct backend_offset_part *searched = &p->offsets.parts[0];
+    const bool has_no_match = searched->kind == OFFSET_BY_APPEND && !searched->status && searched->offset < 0;
+    if (has_no_match)
+        poll_part_set_offset(p, &p->parts[0], searched->searched_end);
+
     if (poll_error(p)) {
         command_refuse(p->cmd, poll_error(p));
-    } else if (p->count == 0) {
-        p->parts[0].end = (uint64_t)partition_end(p->parts[0].partition);
+    } else if (p->count == 0 || (has_no_match && p->deadline_ms == 0)) {
+        assert(p->parts_count == 1);
+        p->parts[0].end =
+            (uint64_t)(has_no_match ? searched->searched_end : partition_end(p->parts[0].partition));
         poll_finish(p, false);
     } else {
         poll_reserve(p);

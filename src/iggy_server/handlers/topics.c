@@ -204,7 +204,9 @@ static uint32_t topic_change(struct command *cmd, struct bytes options, const st
                              uint32_t reset_count, struct str name) {
     struct store *store = cmd->server->settings.store;
     struct topic *t = cmd->topic;
+    const struct topic_rules rules = embedded_topic_rules(cmd->server->settings.backend, t);
     struct topic_patch patch = {.options = options,
+                                .rules = &rules,
                                 .reset = reset,
                                 .reset_count = reset_count,
                                 .version = cmd->version,

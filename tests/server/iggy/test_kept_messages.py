@@ -3,8 +3,10 @@
 import pytest
 
 from tests.server.iggy.plain import MIB, NEXT, Topic, connected, now_us
-from tests.support.asks import commit, commits, connect
+from tests.support.asks import commit, commits, connect, setting
+from tests.support.kwire import mktopic
 from tests.support.metrics import metrics
+from tests.support.permissions import error
 from tests.support.wait import wait_until
 from tests.support.wire import consumer
 
@@ -104,6 +106,20 @@ def test_a_topic_shows_the_limits_that_apply(deploy, stream):  # L-34
 
     assert (usual["expiry"], usual["max"], usual["explicit"]) == (3_600_000_000, 6 << 30, [])
     assert (own["expiry"], own["max"]) == (NEVER, NEVER)
+
+
+@pytest.mark.parametrize("protocol", ["0.11", "0.12"])
+def test_a_gateway_changes_topics_under_small_defaults_of_the_log(deploy, protocol):  # L-34
+    bridge = deploy(protocol, server_settings={"RETENTION_BYTES": 10 * MIB, "SEGMENT_BYTES": 64 * MIB})
+    with connect(bridge) as conn:
+        assert [mktopic(conn, topic, 2) for topic in ("grown", "limited")] == [0, 0]
+        grow = {"topics": [{"name": "grown", "count": 4}], "timeout": 30_000}
+        assert error(conn.rq("CreatePartitions", 2, grow)) == 0
+        limit = {"type": 2, "name": "limited", "configs": [{"name": "retention.bytes", "op": 0, "value": str(100 * MIB)}]}
+        assert error(conn.rq("IncrementalAlterConfigs", 1, {"res": [limit]})) == 0
+
+    with connect(bridge.server) as conn:
+        assert [int(setting(conn, topic, "retention.bytes")) for topic in ("grown", "limited")] == [10 * MIB, 100 * MIB]
 
 
 def test_a_new_topic_has_a_segment_and_its_exact_expiry(client):

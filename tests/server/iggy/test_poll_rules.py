@@ -1,13 +1,17 @@
 """Where a poll begins, what it stores, and who gets its messages. Apache's server is the control."""
 
+import bisect
 import collections
+import concurrent.futures
 import contextlib
+import pathlib
 import random
 import struct
 
 import pytest
+import xxhash
 
-from tests.server.iggy.plain import BY_OFFSET, BY_TIME, NEXT, Topic, connected, now_us
+from tests.server.iggy.plain import BY_OFFSET, BY_TIME, FIRST_PARTITION, MIB, NEXT, Topic, connected, now_us
 from tests.support import releases
 from tests.support.asks import connect, write
 from tests.support.permissions import PASSWORD, Root, permissions
@@ -31,15 +35,15 @@ def client(deployed):
         yield made
 
 
-def fill(deployed, topic, dice, iggy_share):
+def fill(deployed, topic, dice, iggy_share, value=b"x"):
     """Batches of both kinds of clients, whose times are up to ten minutes before or after the clock."""
     with connect(deployed) as conn:
         for _ in range(40):
             time_ms = now_us() // 1000 + dice.choice([0, 0, -10, -5, 10]) * MINUTE_MS
             if dice.random() < iggy_share:
-                topic.send([b"x"] * 2, origin_us=time_ms * 1000)
+                topic.send([value] * 2, origin_us=time_ms * 1000)
             else:
-                write(conn, topic.names[1], [b"x"] * 2, ts=time_ms)
+                write(conn, topic.names[1], [value] * 2, ts=time_ms)
 
 
 def check_polls_by_time(topic):
@@ -60,20 +64,72 @@ def test_a_poll_by_time_begins_at_the_first_message_that_is_late_enough(deployed
 @pytest.mark.release("upgrades")
 def test_a_poll_by_time_is_right_in_a_log_that_releases_have_written_in_turn(deploy):  # L-44
     server, dice = deploy("embedded", iggy=True, SEGMENT_BYTES=1 << 20), random.Random(2)
+    value = b"x" * 20_000  # so each turn seals a segment
     with connected(server) as client:
         topic = Topic(client, "kafka", "orders")
-        fill(server, topic, dice, 0)
+        fill(server, topic, dice, 0, value)
 
     for program in (releases.program("18bf62dd"), None):
         assert server.stop() == 0
         server.program = program
         server.start()
         with connected(server) as topic.client:
-            fill(server, topic, dice, 0.5)
+            fill(server, topic, dice, 0.5, value)
 
     with connected(server) as topic.client:
         assert len(topic.offsets()) == 240
         check_polls_by_time(topic)
+
+
+def test_a_poll_by_time_beside_producers_skips_nothing_and_is_never_early(deploy):  # L-44
+    server = deploy("embedded", iggy=True)
+
+    def produce():
+        with connected(server) as own:
+            for _ in range(1000):
+                own.send_messages("shop", "orders", FIRST_PARTITION, [(1, now_us(), b"x", b"")])
+
+    with connected(server) as client, concurrent.futures.ThreadPoolExecutor() as pool:
+        topic, polls = Topic(client, "shop", "orders"), []
+        topic.send([b"x"])
+        producers = [pool.submit(produce) for _ in range(3)]
+        while not polls or not all(producer.done() for producer in producers):
+            wanted_us = now_us() + 100
+            polls.append((wanted_us, client.poll(*topic.names, 0, BY_TIME, wanted_us, 1)))
+
+        assert [producer.result() for producer in producers] == [None] * 3
+        times = [message["stored"] for message in topic.messages(count=5000)]
+
+    for wanted_us, (_, current_offset, _, messages) in polls:
+        first = bisect.bisect_left(times, wanted_us)
+        assert messages[0]["offset"] == first if messages else current_offset < first
+
+
+def remove_hint(index):
+    """Gives an index file the header that 0.7.0 writes."""
+    content = bytearray(index.read_bytes())
+    content[88:96] = bytes(8)
+    content[120:128] = struct.pack("<Q", xxhash.xxh3_64_intdigest(content[:120], int(index.stem)))
+    index.write_bytes(content)
+
+
+def test_damage_among_kafka_batches_does_not_fail_polls_for_later_times(deploy):  # L-44
+    server, begin_ms = deploy("embedded", iggy=True), now_us() // 1000 - 10 * MINUTE_MS
+    with connected(server) as client, connect(server) as conn:
+        topic = Topic(client, "kafka", "orders", segment_size=MIB)
+        for number in range(40):
+            write(conn, "orders", [b"x" * 100_000], ts=begin_ms + number)
+    assert server.stop() == 0
+
+    damaged = sorted(pathlib.Path(server.data).glob("topics/*/*/0/*.log"))[1]
+    remove_hint(damaged.with_suffix(".idx"))
+    content = damaged.read_bytes()
+    at = content.index(b"IGKB", 1)
+    damaged.write_bytes(content[:at] + b"????" + content[at + 4 :])
+
+    server.start()
+    with connected(server) as topic.client:
+        assert topic.offsets(BY_TIME, (begin_ms + 35) * 1000, 1) == [35]
 
 
 def test_auto_commit_only_advances_and_a_store_may_go_back(client):  # L-62
