@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "iggy/codec.h"
 #include "iggy_server/client.h"
+#include "iggy_server/groups.h"
 #include "net/loop.h"
 
 #define ROOM_BYTES        2048 /* of a command and the beginning of its arena */
@@ -369,6 +370,8 @@ static void command_run_logged_in(struct command *cmd) {
         cmd->no_response = true;
         command_finish(cmd);
     } else if (!users_is_active(cmd->server->users, cmd->user_id)) {
+        groups_forget_session(cmd->server->groups,
+                              cmd->session->number); /* its pings would keep the partitions */
         command_refuse(cmd, IGGY_ERR_UNAUTHORIZED);
     } else if (command_decode(cmd) && command_may_wait(cmd) && command_is_new(cmd)) {
         command_handle(cmd);

@@ -238,7 +238,7 @@ static void partition_upkeep(struct embedded *b, struct topic *t, struct partiti
     if (st && st != ST_NOT_FOUND)
         report_failure(t, p, "retention failed", st);
     if (!st && keep.ms >= 0)
-        report_blocked_retention(t, p, keep.ms);
+        report_blocked_retention(b, t, p, keep.ms);
     if (dropped > 0)
         log_line(LOG_INFO, "store", "segments dropped by retention", LSTR("topic", topic_info(t)->name_str),
                  LINT("partition", partition_index(p)), LINT("segments", dropped));

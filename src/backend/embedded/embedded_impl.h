@@ -267,7 +267,8 @@ enum status gaps_find_last(struct partition *p, int64_t count, int64_t *offset_o
 void report_failure(const struct topic *t, const struct partition *p, const char *what, enum status st);
 
 /* In the upkeep: warn if future timestamps block retention. At most one line a day for a partition. */
-void report_blocked_retention(const struct topic *t, struct partition *p, int64_t retention_ms);
+void report_blocked_retention(struct embedded *b, const struct topic *t, struct partition *p,
+                              int64_t retention_ms);
 
 /* The field `solution` of the lines about corruption. */
 #define REPAIR_SOLUTION "stop the server and run " STORE_REPAIR_COMMAND

@@ -23,7 +23,8 @@ void report_failure(const struct topic *t, const struct partition *p, const char
                      LINT("partition", partition_index(p)), LTEXT("path", path), LTEXT("cause", cause));
 }
 
-void report_blocked_retention(const struct topic *t, struct partition *p, int64_t retention_ms) {
+void report_blocked_retention(struct embedded *b, const struct topic *t, struct partition *p,
+                              int64_t retention_ms) {
     static struct log_window window = LOG_WINDOW_INIT;
     struct partition_writer *w = writer_of(p);
     const int64_t now_ms = clock_ms(), wall_ms = clock_wall_ms();
@@ -38,10 +39,15 @@ void report_blocked_retention(const struct topic *t, struct partition *p, int64_
     if (!log_window_pass(&window, shares, now_ms, &postponed))
         return;
 
+    struct stream_info stream;
+    if (!store_stream_by_id(b->store, topic_info(t)->stream_id, &stream))
+        return;
+
     w->next_blocked_report_ms = now_ms + BLOCKED_PERIOD_MS;
     log_line(LOG_WARN, "store", "a timestamp in the future blocks retention", LNAME("topic", topic),
              LINT("partition", partition_index(p)), LINT("timestamp_ms", blocker.timestamp_ms),
-             LINT("clock_ms", wall_ms), LINT("before_offset", blocker.end_offset));
+             LINT("clock_ms", wall_ms), LINT("before_offset", blocker.end_offset),
+             LNAME("stream", str_of(stream.name)));
 }
 
 void report_read_failure(const char *path, const char *cause, bool is_rebuilt) {

@@ -87,11 +87,15 @@ static void report_kept(const struct command *cmd, struct partition *p,
     const char *owner = slowest->reader.owner;
     assert(offset_owner_polls(str_of(owner)));
 
-    log_line_limited(LOG_WARN, "iggy",
-                     "segments were not deleted, because an Iggy consumer has not read them",
-                     LSTR("topic", topic_info(cmd->topic)->name_str), LINT("partition", partition_index(p)),
-                     LTEXT(owner[0] == 'g' ? "group_id" : "consumer_id", owner + 1),
-                     LINT("stored_offset", slowest->next_offset - 1));
+    struct stream_info stream;
+    if (!store_stream_by_id(cmd->server->settings.store, topic_info(cmd->topic)->stream_id, &stream))
+        return;
+
+    log_line_limited(
+        LOG_WARN, "iggy", "segments were not deleted, because an Iggy consumer has not read them",
+        LNAME("stream", str_of(stream.name)), LNAME("topic", topic_info(cmd->topic)->name_str),
+        LINT("partition", partition_index(p)), LTEXT(owner[0] == 'g' ? "group_id" : "consumer_id", owner + 1),
+        LINT("stored_offset", slowest->next_offset - 1));
 }
 
 static enum status delete_read_segments(struct command *cmd, struct partition *p, int32_t count) {

@@ -81,7 +81,7 @@ def test_the_log_names_the_consumer_that_keeps_segments_and_kafkas_groups_keep_n
 
         topic.delete_segments(100)
         assert topic.offsets() == [2, 3]
-        assert "consumer_id=7 stored_offset=1" in log.wait_for_line("segments were not deleted")
+        assert 'stream="kafka" topic="orders" partition=0 consumer_id=7 stored_offset=1' in log.wait_for_line("segments were not deleted")
 
         topic.purge()
         assert commits(conn, "billing") == {("orders", 0): 0}

@@ -15,11 +15,12 @@ from tests.server.iggy.plain import BY_OFFSET, BY_TIME, FIRST_PARTITION, MIB, NE
 from tests.support import releases
 from tests.support.asks import connect, write
 from tests.support.permissions import PASSWORD, Root, permissions
-from tests.support.wire import BALANCED, Connection, Refusal, consumer, maybe_partition
+from tests.support.wire import BALANCED, Connection, Refusal, consumer, ident, maybe_partition, name
 
 pytestmark = pytest.mark.build("asan")
 
-POLL, BY_CODE = 100, 2
+POLL, SYNC_GROUP, BY_CODE = 100, 606, 2
+CREATE_GROUP, JOIN_GROUP = 139, 148
 UNAUTHORIZED, PARTITION_NOT_FOUND = 41, 3007
 MINUTE_MS = 60_000
 
@@ -145,7 +146,7 @@ def test_auto_commit_only_advances_and_a_store_may_go_back(client):  # L-62
 
 
 def test_balanced_sends_to_two_topics_reach_every_partition(client):
-    topics = [Topic(client, "shop", name, 4) for name in ("orders", "audit")]
+    topics = [Topic(client, "shop", topic, 4) for topic in ("orders", "audit")]
     counts = collections.Counter((topic.names, topic.send([b"x"], BALANCED)) for _ in range(8) for topic in topics)
     assert list(counts.values()) == [2] * 8
 
@@ -179,3 +180,22 @@ def test_a_poll_behind_unread_responses_gets_nothing_after_a_revocation(deploy):
 
     assert not any(b"after the revocation" in frame for frame in frames)
     assert UNAUTHORIZED in {struct.unpack_from("<I", frame, 216)[0] for frame in frames}
+
+
+def test_the_consumer_of_a_deleted_user_gives_up_its_partitions(deploy):  # L-63
+    server = deploy("embedded", iggy=True)
+    root = Root(server.iggy_address)
+    with contextlib.closing(root.client), contextlib.closing(Connection(server.iggy_address, 60)) as reader:
+        topic = Topic(root.client, "shop", "orders", 2)
+        group = topic.place + ident("billing")
+        root.client.call(CREATE_GROUP, topic.place + name("billing"))
+        root.create("reader", permissions(everywhere=True))
+        reader.login("reader", PASSWORD)
+        for member in (reader, root.client):
+            member.call(JOIN_GROUP, group)
+
+        root.delete("reader")
+        with pytest.raises(Refusal):
+            reader.poll(*topic.names, 0, who=consumer("billing", 2))
+
+        assert struct.unpack_from("<III", root.client.read(SYNC_GROUP, group), 8) == (2, 0, 1)
