@@ -173,6 +173,6 @@ include(cmake/debian.cmake)
 add_executable(bench-members bench/members.c) # the load of tests/clients/test_members.py
 target_link_libraries(bench-members PRIVATE igk_wire PkgConfig::libuv)
 
-if(KGW_FUZZ OR KGW_SANITIZE MATCHES address)
+if(KGW_FUZZ OR KGW_SANITIZE MATCHES address OR CMAKE_C_FLAGS_DEBUG MATCHES --coverage)
   include(tests/fuzz/targets.cmake)
 endif()

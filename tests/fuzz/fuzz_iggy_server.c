@@ -9,9 +9,7 @@
  *   1  operation   2  code, u16   4  length of the body, u16
  * Passwords are not hashed and nothing is synced, so that it is quick. Topics and users are made anew after an input that has changed them.
  */
-#include <argon2.h>
 #include <ftw.h>
-#include <openssl/evp.h>
 #include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -353,50 +351,6 @@ void listener_free(struct listener *l) {
 void *listener_user(const struct conn *c) {
     (void)c;
     return world.server;
-}
-
-/* ---- what nobody waits for ---- */
-
-int fsync(int fd) {
-    (void)fd;
-    return 0;
-}
-
-int fdatasync(int fd) {
-    (void)fd;
-    return 0;
-}
-
-/* The "hash" is the password itself. */
-int argon2id_hash_encoded(const uint32_t passes, const uint32_t memory_kib, const uint32_t lanes,
-                          const void *password, const size_t password_len, const void *salt,
-                          const size_t salt_len, const size_t hash_len, char *out, const size_t out_len) {
-    (void)passes;
-    (void)memory_kib;
-    (void)lanes;
-    (void)salt;
-    (void)salt_len;
-    (void)hash_len;
-    snprintf(out, out_len, "plain:%.*s", (int)(password_len < 80 ? password_len : 80),
-             (const char *)password);
-    return ARGON2_OK;
-}
-
-int argon2id_verify(const char *encoded, const void *password, const size_t password_len) {
-    char own[128];
-    snprintf(own, sizeof own, "plain:%.*s", (int)(password_len < 80 ? password_len : 80),
-             (const char *)password);
-    return strcmp(own, encoded) == 0 ? ARGON2_OK : ARGON2_VERIFY_MISMATCH;
-}
-
-/* One digest for SCRAM's keys, instead of thousands. */
-int PKCS5_PBKDF2_HMAC(const char *pass, int passlen, const unsigned char *salt, int saltlen, int iter,
-                      const EVP_MD *digest, int keylen, unsigned char *out) {
-    (void)salt;
-    (void)saltlen;
-    (void)iter;
-    require(passlen >= 0 && keylen == EVP_MD_get_size(digest));
-    return EVP_Digest(pass, (size_t)passlen, out, NULL, digest, NULL);
 }
 
 /* ---- out: every reply must be one ---- */
