@@ -2,7 +2,7 @@
 
 #include <ftw.h>
 #include <limits.h>
-#include <openssl/crypto.h>
+#include <openssl/ssl.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdio.h>
@@ -82,7 +82,7 @@ const char *broker_directory(void) {
     (void)snprintf(broker.data_directory, sizeof broker.data_directory, "%s/data", broker.directory);
 
     /* OpenSSL registers its own clean-up first, so that it runs after the broker's stop. */
-    ASSERT_ALWAYS(OPENSSL_init_crypto(0, NULL) == 1 && atexit(broker_at_exit) == 0);
+    ASSERT_ALWAYS(OPENSSL_init_ssl(0, NULL) == 1 && atexit(broker_at_exit) == 0);
     return broker.directory;
 }
 
