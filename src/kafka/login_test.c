@@ -9,6 +9,7 @@
 
 #include "backend/backend.h"
 #include "base/be.h"
+#include "base/logging.h"
 #include "base/mem.h"
 #include "kafka/kafka.h"
 #include "kafka/service/service.h"
@@ -327,6 +328,23 @@ TEST(without_a_login_nothing_else_is_answered) {
     CHECK_EQ(client_error(fd), -1);
     close(fd);
     rig_close(&rig);
+}
+
+TEST(a_frame_that_is_too_short_before_the_login_is_not_logged_as_too_large) {
+    struct rig rig;
+    rig_open(&rig, true);
+    log_setup(LOG_DEBUG, false); /* a repeated warning has this level */
+    test_stderr_begin();
+
+    const int fd = client_open(&rig);
+    CHECK_EQ(send(fd, "\0\0\0\1\1", 5, 0), 5); /* as OAUTHBEARER's answer to a refusal, without headers */
+    CHECK(recv(fd, &(char){0}, 1, 0) <= 0);
+    close(fd);
+    rig_close(&rig);
+
+    const char *text = test_stderr_end();
+    log_setup(LOG_INFO, false);
+    CHECK(strstr(text, "the length of a request is not valid"));
 }
 
 TEST(the_third_question_for_versions_is_refused) {

@@ -33,7 +33,7 @@ static void session_on_limit(struct conn *c, enum conn_limit limit, const uint8_
         w.why =
             w.bytes < REQUEST_BYTES_MIN ? "the length of a request is not valid" : "the request is too large";
         w.setting = fits ? "IGGY_KAFKA_MEMORY_BUDGET" : "IGGY_KAFKA_MAX_FRAME_SIZE";
-        if (s->login.state != LOGIN_DONE && fits)
+        if (s->login.state != LOGIN_DONE && fits && w.bytes >= REQUEST_BYTES_MIN)
             w = (struct session_warning){.why = "a request before the login is too large", .bytes = w.bytes};
 
         const enum protocol_guess guess = protocol_guess((struct bytes){head, FRAME_PREFIX});
