@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <openssl/ssl.h>
 #include <pthread.h>
+#include <sanitizer/lsan_interface.h>
 #include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,6 +25,14 @@ static struct {
     pthread_t thread;
     sem_t ready, stop;
 } broker;
+
+/*
+ * Leaks are searched at the exit, after the stop, and not after each input. A running coordinator has empty
+ * arrays whose pointers are at the end of their blocks, and the sanitizer would report those.
+ */
+int __lsan_is_turned_off(void) { /* NOLINT(bugprone-reserved-identifier): the sanitizer calls this name */
+    return broker.is_running;
+}
 
 static void await(sem_t *event) {
     while (sem_wait(event) != 0)
