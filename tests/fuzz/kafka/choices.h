@@ -1,4 +1,7 @@
-/* The bytes of a fuzz input, read as choices. After their end each choice is 0, which is the valid one. */
+/*
+ * The bytes of a fuzz input, read as choices. After their end each choice is 0, which is the valid one.
+ * Make at most one choice in the arguments of a call: gcc and clang evaluate them in opposite orders.
+ */
 #ifndef FUZZ_KAFKA_CHOICES_H
 #define FUZZ_KAFKA_CHOICES_H
 

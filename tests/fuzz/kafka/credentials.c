@@ -73,7 +73,8 @@ SSL *credentials_tls(struct rbuf *in, struct str user) {
         const struct str value = choose_text(in, 200);
         subject_add(x, attribute, value, choose_one_in(in, 4));
     }
-    subject_add(x, choose_part(in, "CN|CN|CN|O"), user, choose_one_in(in, 4));
+    const struct str last = choose_part(in, "CN|CN|CN|O");
+    subject_add(x, last, user, choose_one_in(in, 4));
     certificate_sign(x, kind == SELF_SIGNED ? x : authority);
 
     ASSERT_ALWAYS(SSL_use_certificate(tls, x) == 1 && SSL_use_PrivateKey(tls, key) == 1);
