@@ -193,6 +193,35 @@ TEST(who_hangs_up_while_its_join_waits_is_answered_at_once) { /* D11-17 */
     call_close(&c);
 }
 
+TEST(a_join_that_begins_after_its_client_has_left_does_not_wait) { /* D11-17 */
+    struct call c, other;
+    call_open(&c, &call_managing);
+    call_open_beside(&other, &c);
+    stable_group(&c);
+
+    other.session.leaving = true;
+    CHECK_EQ(join_as(&other, 3, STR(""), STR_NULL)->error_code, 16);
+    call_close(&other);
+    call_close(&c);
+}
+
+TEST(a_sync_that_begins_after_its_client_has_left_does_not_wait) { /* D11-17 */
+    struct call c, other;
+    struct join_group_req in;
+    call_open(&c, &call_managing);
+    call_open_beside(&other, &c);
+    const struct str first = stable_group(&c);
+    other_joins(&other, &in);
+    rebalance_begins(&c, first);
+    CHECK_EQ(join_as(&c, 9, first, STR("i"))->generation_id, 2);
+    const struct str follower = ((const struct join_group_res *)call_finish(&other))->member_id;
+
+    other.session.leaving = true;
+    CHECK_EQ(sync_as(&other, 5, follower, STR_NULL, 2, STR(""))->error_code, 16);
+    call_close(&other);
+    call_close(&c);
+}
+
 TEST(a_stop_answers_the_joins_that_wait_with_16) { /* D11-28 */
     struct call c, other;
     struct join_group_req in;

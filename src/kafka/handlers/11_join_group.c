@@ -129,6 +129,8 @@ static void join_on_turn(struct request *r) {
     j->job.waits = &j->join.call;
     r->parked = &j->job.op;
     groups_submit(r->kafka->groups, &j->job, join_begin, r->loop, join_on_back);
+    if (request_must_end(r)) /* the client has left while this request was queued */
+        op_cancel(r->parked);
 }
 
 void join_group_handle(struct request *r) {

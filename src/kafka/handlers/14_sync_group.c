@@ -88,4 +88,6 @@ void sync_group_handle(struct request *r) {
     s->job.waits = &s->sync.call;
     r->parked = &s->job.op;
     groups_submit(r->kafka->groups, &s->job, sync_begin, r->loop, sync_on_back);
+    if (request_must_end(r)) /* the client has left while this request was queued */
+        op_cancel(r->parked);
 }
