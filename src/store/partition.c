@@ -100,6 +100,11 @@ void partition_delete(struct partition *p) {
 void partition_mark(struct partition *p, bool sync) {
     char path[PARTITION_PATH_BYTES];
     struct segment *active = p->active;
+    pthread_mutex_lock(&p->lock);
+    const int64_t kafka_end = segment_kafka_end(active);
+    pthread_mutex_unlock(&p->lock);
+    p->marks.kafka_end = kafka_end < p->marks.synced.offset ? kafka_end : p->marks.synced.offset;
+
     segment_path(active, SEGMENT_INDEX, path);
     if (index_save(p->env->dir_fd, path, active->base_offset, &active->index, p->index_saved, &p->marks,
                    sync))
@@ -380,8 +385,10 @@ static void publish(struct partition *p, struct segment *active, const struct st
                     int32_t count) {
     struct index_point at = p->marks.written;
     pthread_mutex_lock(&p->lock);
-    for (int32_t i = 0; i < count; i++)
+    for (int32_t i = 0; i < count; i++) {
         index_note_batch(&active->index, active->base_offset, &batches[i], &at);
+        segment_note_format(active, batches[i].format, batches[i].base_offset, at.offset);
+    }
     atomic_store(&active->max_timestamp, at.max_timestamp);
     atomic_store(&active->size_bytes, at.position);
     atomic_store(&active->end_offset, at.offset);

@@ -20,12 +20,30 @@ struct segment *segment_new(struct log_env *env, const char *folder, int64_t bas
     atomic_init(&s->refs, 1);
     atomic_init(&s->end_offset, base_offset);
     atomic_init(&s->max_timestamp, INT64_MIN);
+    s->formats.known_end = base_offset;
     return s;
 }
 
 struct segment *segment_ref(struct segment *s) {
     atomic_fetch_add(&s->refs, 1);
     return s;
+}
+
+void segment_note_format(struct segment *s, uint8_t format, int64_t first, int64_t end) {
+    assert(first >= s->base_offset && first < end);
+
+    struct format_span *span = &s->formats.spans[format == STORE_FORMAT_IGGY];
+    if (span->end == 0 || first < span->first)
+        span->first = first;
+    if (end > span->end)
+        span->end = end;
+    if (first <= s->formats.known_end && end > s->formats.known_end)
+        s->formats.known_end = end;
+}
+
+int64_t segment_kafka_end(const struct segment *s) {
+    const struct format_span *iggy = &s->formats.spans[1];
+    return iggy->end > 0 && iggy->first < s->formats.known_end ? iggy->first : s->formats.known_end;
 }
 
 /* ---- open files, with idle_lock ---- */
@@ -242,6 +260,8 @@ static enum status load(struct segment *s, struct segment_files *out) {
         st = rebuild(s, out->fd, &out->index, &max_timestamp);
         if (st)
             return st;
+    } else {
+        atomic_store(&s->marked_kafka_end, marks.kafka_end);
     }
     times_set(s, max_timestamp);
     return ST_OK;
@@ -345,6 +365,7 @@ enum status segment_max_timestamp(struct segment *s, int64_t *out) {
         struct index_marks marks;
         segment_path(s, SEGMENT_INDEX, path);
         if (!index_load(s->env->dir_fd, path, s->base_offset, NULL, &marks) && marks_fit(s, &marks)) {
+            atomic_store(&s->marked_kafka_end, marks.kafka_end);
             times_set(s, marks.written.max_timestamp);
         } else {
             enum status st = segment_use(s, true);
