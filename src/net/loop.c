@@ -183,6 +183,16 @@ enum status loop_start(struct loop *loop) {
     return ST_OK;
 }
 
+int loop_run_once(struct loop *loop) {
+    assert(!current);
+    current = loop;
+    uv_run(&loop->uv, UV_RUN_NOWAIT);
+    loop_take_mail(loop, true);
+    current = NULL;
+
+    return list_empty(&loop->ready) && list_empty(&loop->at_end) ? uv_backend_timeout(&loop->uv) : 0;
+}
+
 void loop_stop(struct loop *loop) {
     if (!loop->started)
         return;

@@ -52,3 +52,11 @@ target_link_libraries(fuzz_scram PRIVATE igk_kafka)
 target_link_libraries(fuzz_command_line PRIVATE igk_app)
 target_link_libraries(fuzz_settings PRIVATE igk_config)
 target_link_libraries(fuzz_settings_table PRIVATE igk_backend_iggy)
+
+# simulation.c replaces these calls.
+set(SIMULATED connect loop_call_wait loop_start pthread_cond_wait pthread_create pthread_join usleep uv_getaddrinfo)
+list(TRANSFORM SIMULATED PREPEND LINKER:--wrap=)
+file(GLOB fake_iggy src/backend/iggy/testing/fake_*_test.c)
+target_sources(fuzz_gateway PRIVATE tests/fuzz/faulty_iggy.c tests/fuzz/simulation.c ${fake_iggy})
+target_link_libraries(fuzz_gateway PRIVATE igk_backend_iggy cmocka)
+target_link_options(fuzz_gateway PRIVATE ${SIMULATED})

@@ -29,11 +29,17 @@ void *fake_take(size_t size) {
     return memory ? memory : mem_take(size);
 }
 
-static void write_all(const struct fake_server *f, int fd, const uint8_t *data, size_t len) {
+static void write_all(struct fake_server *f, int conn, const struct iggy_command *command,
+                      const uint8_t *data, size_t len) {
     if (f->silent)
         return;
+    if (f->writer) {
+        f->writer(f, conn, command, (struct bytes){data, (int32_t)len});
+        return;
+    }
+
     for (size_t at = 0; at < len;) {
-        ssize_t n = send(fd, data + at, len - at, MSG_NOSIGNAL);
+        ssize_t n = send(f->conns[conn].fd, data + at, len - at, MSG_NOSIGNAL);
         if (n <= 0)
             return; /* the client has gone */
         at += (size_t)n;
@@ -64,7 +70,7 @@ static void answer(struct fake_server *f, int conn, const struct iggy_request_he
     uint8_t *out = fake_take(h.frame.size);
     iggy_header_encode(&h, out);
     wbuf_flatten(&body, out + IGGY_HEADER_BYTES);
-    write_all(f, f->conns[conn].fd, out, h.frame.size);
+    write_all(f, conn, c, out, h.frame.size);
     mem_free(out);
     wbuf_release(&body);
 }
@@ -75,7 +81,7 @@ static void evict(struct fake_server *f, int conn, uint8_t reason) {
         .frame = {.kind = IGGY_EVICTION, .size = sizeof out},
         .eviction = {.reason = reason, .protocol_min = f->version, .protocol_max = f->version}};
     iggy_header_encode(&h, out);
-    write_all(f, f->conns[conn].fd, out, sizeof out);
+    write_all(f, conn, NULL, out, sizeof out);
 }
 
 /* ---- what it knows ---- */
@@ -301,6 +307,15 @@ static void on_get_user(struct fake_call *c) {
     fake_answer(c, 0, &res);
 }
 
+static void on_get_users(struct fake_call *c) {
+    struct iggy_user users[FAKE_USERS_MAX];
+    struct iggy_get_users_res res = {.users = users};
+    for (uint32_t i = 0; i < FAKE_USERS_MAX; i++)
+        if (c->f->users[i].name[0])
+            users[res.users_count++] = (struct iggy_user){.id = i + 1, .username = text(c->f->users[i].name)};
+    fake_answer(c, 0, &res);
+}
+
 static void on_create_stream(struct fake_call *c) {
     const struct iggy_create_stream_req *in = fake_decoded(c);
     if (stream_find(c->f, in->name) >= 0) {
@@ -411,6 +426,7 @@ static void on_update_resource(struct fake_call *c) { /* 0.12 */
 static void on_create_partitions(struct fake_call *c) {
     const struct iggy_partitions_req *in = fake_decoded(c);
     struct fake_topic *t = topic_find(c->f, stream_find(c->f, in->stream.name), in->topic.name);
+    CHECK(!t || in->partitions_count <= FAKE_PARTITIONS_MAX - t->partitions_count);
     if (t)
         t->partitions_count += in->partitions_count;
     c->f->changes++;
@@ -521,6 +537,7 @@ static const struct {
     {IGGY_CMD_get_stream, on_get_stream},
     {IGGY_CMD_get_streams, on_get_streams},
     {IGGY_CMD_get_user, on_get_user},
+    {IGGY_CMD_get_users, on_get_users},
     {IGGY_CMD_create_stream, on_create_stream},
     {IGGY_CMD_get_topics, on_get_topics},
     {IGGY_CMD_get_topic, on_get_topic},
@@ -616,7 +633,7 @@ static void take(struct fake_server *f, int conn, const struct iggy_request_head
 
 /* ---- its thread ---- */
 
-static void conn_read(struct fake_server *f, int conn) {
+void fake_read(struct fake_server *f, int conn) {
     struct fake_conn *c = &f->conns[conn];
     if (c->in_room - c->in_len < 65536) {
         c->in_room = c->in_room * 2 + 65536;
@@ -641,8 +658,7 @@ static void conn_read(struct fake_server *f, int conn) {
     memmove(c->in, in.at, c->in_len);
 }
 
-static void conn_accept(struct fake_server *f) {
-    int fd = accept4(f->listen_fd, NULL, NULL, SOCK_CLOEXEC);
+void fake_accept(struct fake_server *f, int fd) {
     for (int i = 0; fd >= 0 && !f->shut && i < FAKE_CONNS_MAX; i++) {
         if (f->conns[i].fd >= 0)
             continue;
@@ -671,10 +687,10 @@ static void *fake_main(void *arg) {
         pthread_mutex_lock(&f->lock);
         fake_log_expire(f);
         if (fds[0].revents)
-            conn_accept(f);
+            fake_accept(f, accept4(f->listen_fd, NULL, NULL, SOCK_CLOEXEC));
         for (int i = 0; i < FAKE_CONNS_MAX; i++)
             if (fds[i + 2].revents && f->conns[i].fd == fds[i + 2].fd)
-                conn_read(f, i);
+                fake_read(f, i);
         ending = f->ending;
         pthread_mutex_unlock(&f->lock);
     }
@@ -691,9 +707,7 @@ void fake_unlock(struct fake_server *f) {
     pthread_mutex_unlock(&f->lock);
 }
 
-void fake_start(struct fake_server *f, uint32_t version) {
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof at;
+void fake_init(struct fake_server *f, uint32_t version) {
     memset(f, 0, sizeof *f);
     f->version = version;
     f->password = "secret";
@@ -703,6 +717,22 @@ void fake_start(struct fake_server *f, uint32_t version) {
         f->conns[i].fd = -1;
     pthread_mutex_init(&f->lock, NULL);
     pthread_cond_init(&f->changed, NULL);
+}
+
+void fake_release(struct fake_server *f) {
+    for (int i = 0; i < FAKE_CONNS_MAX; i++)
+        fake_hang_up(f, i);
+    for (int i = 0; i < f->held_count; i++)
+        mem_free(f->held[i].body);
+    fake_log_release(f);
+    pthread_mutex_destroy(&f->lock);
+    pthread_cond_destroy(&f->changed);
+}
+
+void fake_start(struct fake_server *f, uint32_t version) {
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t len = sizeof at;
+    fake_init(f, version);
     f->listen_fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     CHECK(f->listen_fd >= 0);
     CHECK_EQ(bind(f->listen_fd, (const struct sockaddr *)&at, len), 0);
@@ -727,16 +757,10 @@ void fake_stop(struct fake_server *f) {
     fake_unlock(f);
     CHECK_EQ(write(f->wake[1], "", 1), 1);
     pthread_join(f->thread, NULL);
-    for (int i = 0; i < FAKE_CONNS_MAX; i++)
-        fake_hang_up(f, i);
-    for (int i = 0; i < f->held_count; i++)
-        mem_free(f->held[i].body);
-    fake_log_release(f);
     close(f->listen_fd);
     close(f->wake[0]);
     close(f->wake[1]);
-    pthread_mutex_destroy(&f->lock);
-    pthread_cond_destroy(&f->changed);
+    fake_release(f);
 }
 
 void fake_add_topic(struct fake_server *f, const char *stream, const char *name, uint32_t partitions_count) {

@@ -163,6 +163,9 @@ struct fake_server {
     uint8_t changes_log; /* of its id, the first byte */
     struct fake_held held[FAKE_HELD_MAX];
     int held_count;
+
+    /* Gets each frame instead of the socket, or NULL. command: NULL for an eviction. frame is borrowed. */
+    void (*writer)(struct fake_server *f, int conn, const struct iggy_command *command, struct bytes frame);
 };
 
 void fake_start(struct fake_server *f, uint32_t version);
@@ -197,6 +200,13 @@ void fake_expect_conns(struct fake_server *f, int count); /* until so many are o
  * whole wait, because the watcher's pings are changes too.
  */
 void fake_wait_for_change(struct fake_server *f, int64_t began_ms);
+
+/* --- a server without a thread and a port, whose owner polls the sockets --- */
+
+void fake_init(struct fake_server *f, uint32_t version);
+void fake_release(struct fake_server *f);
+void fake_accept(struct fake_server *f, int fd); /* takes ownership of fd */
+void fake_read(struct fake_server *f, int conn); /* its socket is readable; runs the requests */
 
 /* --- for fake_log_test.c --- */
 
