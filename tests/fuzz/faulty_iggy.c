@@ -29,7 +29,7 @@ struct reply {
     struct link link;
     int conn, serial; /* as in the fake server */
     int64_t due_ms;
-    bool hangs_up; /* after its bytes */
+    bool hangs_up;  /* after its bytes */
     uint8_t *bytes; /* owned */
     size_t len, sent;
 };
@@ -60,9 +60,12 @@ static struct {
 /* ---- numbers and bytes ---- */
 
 static uint64_t changed_number(uint64_t old, uint8_t how) {
-    static const uint64_t edges[] = {0,          1,          2,         3,         255,           1000,
-                                     1001,       65535,      1 << 20,   INT32_MAX, 1U << 31,      UINT32_MAX,
-                                     1ULL << 32, 1ULL << 62, INT64_MAX - 1, INT64_MAX, 1ULL << 63, UINT64_MAX - 1,
+    static const uint64_t edges[] = {0,          1,          2,
+                                     3,          255,        1000,
+                                     1001,       65535,      1 << 20,
+                                     INT32_MAX,  1U << 31,   UINT32_MAX,
+                                     1ULL << 32, 1ULL << 62, INT64_MAX - 1,
+                                     INT64_MAX,  1ULL << 63, UINT64_MAX - 1,
                                      UINT64_MAX};
     if (how < 128)
         return edges[how % COUNT_OF(edges)];
@@ -267,14 +270,38 @@ void faulty_iggy_add_fault(struct rbuf *in) {
                                       fault_refuse, fault_body,  fault_body,   fault_tail,  fault_header,
                                       fault_cut,    fault_delay, fault_repeat, fault_evict};
 #define C(name) IGGY_CMD_##name
-    static const uint32_t commands[] = {
-        0, C(get_topic), C(poll_messages), C(poll_messages_deferred), C(fetch_messages), C(send_messages),
-        C(get_topic), C(get_topics), C(get_stream), C(get_streams), C(get_cluster_metadata),
-        C(get_partition_route), C(get_metadata_changes), C(login_password), C(bind_session), C(ping),
-        C(get_user), C(get_users), C(get_group), C(get_groups), C(create_group), C(delete_group),
-        C(get_consumer_offset), C(store_consumer_offset), C(delete_consumer_offset), C(create_stream),
-        C(create_topic), C(delete_topic), C(create_partitions), C(update_topic), C(update_resource),
-        C(describe_options)};
+    static const uint32_t commands[] = {0,
+                                        C(get_topic),
+                                        C(poll_messages),
+                                        C(poll_messages_deferred),
+                                        C(fetch_messages),
+                                        C(send_messages),
+                                        C(get_topic),
+                                        C(get_topics),
+                                        C(get_stream),
+                                        C(get_streams),
+                                        C(get_cluster_metadata),
+                                        C(get_partition_route),
+                                        C(get_metadata_changes),
+                                        C(login_password),
+                                        C(bind_session),
+                                        C(ping),
+                                        C(get_user),
+                                        C(get_users),
+                                        C(get_group),
+                                        C(get_groups),
+                                        C(create_group),
+                                        C(delete_group),
+                                        C(get_consumer_offset),
+                                        C(store_consumer_offset),
+                                        C(delete_consumer_offset),
+                                        C(create_stream),
+                                        C(create_topic),
+                                        C(delete_topic),
+                                        C(create_partitions),
+                                        C(update_topic),
+                                        C(update_resource),
+                                        C(describe_options)};
 #undef C
     static const int times[] = {1, 1, 2, 3, 10, 1, 30, INT32_MAX};
     struct fault fault = {.apply = CHOOSE(in, kinds)};
@@ -424,7 +451,8 @@ static void write_message(struct rbuf *in, struct fake_topic *t) {
     uint8_t headers[3 * (TLV_ENTRY_OVERHEAD + 32)], *end = headers, *body;
     for (int left = choose_byte(in) % 4; left > 0; left--) {
         const char *key = CHOOSE(in, keys);
-        struct tlv_entry e = {TLV_STRING, 1 + choose_byte(in) % 15, {(const uint8_t *)key, str_of(key).len}, {0}};
+        struct tlv_entry e = {
+            TLV_STRING, 1 + choose_byte(in) % 15, {(const uint8_t *)key, str_of(key).len}, {0}};
         e.value = choose_bytes(in, 1 + choose_byte(in) % 16);
         end = e.value.len > 0 ? tlv_write(end, &e) : end;
     }
@@ -433,7 +461,8 @@ static void write_message(struct rbuf *in, struct fake_topic *t) {
     const struct bytes payload = choose_bytes(in, choose_byte(in));
     struct iggy_batch_builder builder = {0};
     ASSERT_ALWAYS(!iggy_batch_builder_init(&builder, time_us, 0));
-    ASSERT_ALWAYS(!iggy_batch_builder_add(&builder, NULL, time_us, payload.len, (int32_t)(end - headers), &body));
+    ASSERT_ALWAYS(
+        !iggy_batch_builder_add(&builder, NULL, time_us, payload.len, (int32_t)(end - headers), &body));
     memcpy(body, payload.ptr, (size_t)payload.len);
     memcpy(body + payload.len, headers, (size_t)(end - headers));
 
@@ -450,11 +479,13 @@ static void change_topic(struct rbuf *in, uint8_t kind, struct fake_topic *t) {
     if (kind == 0)
         write_message(in, t);
     else if (kind == 1)
-        fake_write(&server, t->name, 0, (struct fake_messages){.count = amount / 8, .len = 1 << amount % 8 * 2});
+        fake_write(&server, t->name, 0,
+                   (struct fake_messages){.count = amount / 8, .len = 1 << amount % 8 * 2});
     else if (kind == 2)
         t->start[0] = MIN(t->start[0] + amount, t->next_offset[0] - t->lost[0]);
     else if (kind == 3)
-        fake_set_end(&server, t->name, 0, t->next_offset[0] - MIN(amount % 8U, t->next_offset[0] - t->start[0]));
+        fake_set_end(&server, t->name, 0,
+                     t->next_offset[0] - MIN(amount % 8U, t->next_offset[0] - t->start[0]));
     else if (kind == 4)
         fake_raise_end(&server, t->name, 0, 1ULL << amount % 20);
     else if (kind == 5)

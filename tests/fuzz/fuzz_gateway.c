@@ -6,7 +6,8 @@
  * or flood the server, and its stop must leave no memory and no connection.
  *
  * Two bytes choose the protocol and the settings. Then each step begins with a byte: a fault, a change of the
- * server, a pause, a login, or a call. Faults before the first other step also meet the gateway's start.
+ * server, a call, a pause, a login, or a restart of the gateway. Faults before the first other step also meet
+ * the gateway's start. With the variable FUZZ_LOG, the gateway's log is printed.
  */
 #include <stdlib.h>
 
@@ -21,7 +22,8 @@
 #include "net/loop.h"
 #include "wire/records.h"
 
-#define STEPS_MAX       24
+#define STEPS_MAX       24 /* between two restarts */
+#define RESTARTS_MAX    2
 #define CALLS_MAX       4 /* at the same time */
 #define PARTS_MAX       3
 #define LOOPS_COUNT     2 /* the last one is the coordinator's */
@@ -59,8 +61,10 @@ static struct {
     struct backend *backend;
     struct iggy_access *users; /* NULL before the first login */
     struct call calls[CALLS_MAX];
-    int32_t sequences[2]; /* of two producers */
+    bool restarts;
 } gateway;
+
+static int32_t sequences[2]; /* the next ones of two producers */
 
 /* ---- the parts of calls ---- */
 
@@ -86,7 +90,7 @@ static void *choose_parts(struct call *c, size_t size, int32_t *count_out) {
 }
 
 /* Fills in the parts of a call, and runs the next statement for each. */
-#define FOR_NEW_PARTS(c, call, part)                                                \
+#define FOR_NEW_PARTS(c, call, part)                                             \
     (call).parts = choose_parts((c), sizeof *(call).parts, &(call).parts_count); \
     for (__typeof__((call).parts)(part) = (call).parts; (part) < (call).parts + (call).parts_count; (part)++)
 
@@ -105,7 +109,7 @@ static struct bytes choose_batch(struct call *c) {
                                          (struct bytes){value, form & 8 ? 1 : -1},
                                          (struct bytes){value, sizes[form % 4]}, &header, form / 16 % 2));
     if (producer % 4 > 0) {
-        int32_t *next = &gateway.sequences[producer % 4 == 3];
+        int32_t *next = &sequences[producer % 4 == 3];
         b.producer_id = 1 + (producer % 4 == 3);
         b.producer_epoch = producer >= 240;
         b.base_sequence = abs(*next + jumps[producer / 4 % 4]);
@@ -176,7 +180,7 @@ static void start_delete(struct call *c) {
 static void start_grow(struct call *c) {
     call_prepare(c);
     FOR_NEW_PARTS(c, c->grow, part)
-        part->partitions_count = 2 + choose_byte(&c->in) % 4;
+    part->partitions_count = 2 + choose_byte(&c->in) % 4;
     backend_grow(gateway.backend, &c->grow);
 }
 
@@ -196,7 +200,7 @@ static void start_append(struct call *c) {
     c->append.overlaps = flags & 2;
     c->append.connection = flags / 4 % 4;
     FOR_NEW_PARTS(c, c->append, part)
-        part->records = choose_batch(c);
+    part->records = choose_batch(c);
     backend_append(gateway.backend, &c->append);
 }
 
@@ -395,9 +399,9 @@ static void call_on_begin(struct op *op) {
 /* flags  1: the call does not wait for those before it; 2: on the coordinator's loop */
 static void step_call(struct rbuf *in, uint8_t flags) {
     static void (*const starts[])(struct call *) = {
-        start_read,      start_read,      start_read,   start_append, start_append,          start_append,
-        start_offsets,   start_offsets,   start_topics, start_create, start_delete,          start_grow,
-        start_configure, start_producers, start_commit, start_commit, start_committed,       start_groups,
+        start_read,      start_read,      start_read,   start_append,          start_append,    start_append,
+        start_offsets,   start_offsets,   start_topics, start_create,          start_delete,    start_grow,
+        start_configure, start_producers, start_commit, start_commit,          start_committed, start_groups,
         start_check,     start_usage,     start_save,   start_configure_groups};
     struct call *c = wait_for_calls(flags & 1 ? CALLS_MAX - 1 : 0);
     memset(c, 0, sizeof *c);
@@ -444,7 +448,19 @@ static bool is_fault(uint8_t step) {
     return step % 16 >= 12;
 }
 
-static void run_step(struct rbuf *in) {
+/* These show numbers and names from responses. */
+static void step_write_metrics(void) {
+    char *text;
+    size_t len;
+    FILE *to = open_memstream(&text, &len);
+    backend_write_metrics(gateway.backend, NULL, to);
+    backend_write_limits(gateway.backend, to);
+    ASSERT_ALWAYS(fclose(to) == 0);
+    mem_free(text);
+}
+
+/* False: the step is a restart of the gateway. */
+static bool run_step(struct rbuf *in) {
     static const int64_t pauses_ms[] = {1, 3, 20, 100, 600, 1100, 3100, 11000};
     const uint8_t step = choose_byte(in);
     if (is_fault(step))
@@ -453,10 +469,15 @@ static void run_step(struct rbuf *in) {
         step_call(in, step / 16);
     else if (step % 16 < 11)
         faulty_iggy_change(in);
-    else if (step < 192)
-        simulation_sleep(pauses_ms[step / 16 % 8]);
+    else if (step / 16 < COUNT_OF(pauses_ms))
+        simulation_sleep(pauses_ms[step / 16]);
+    else if (step / 16 < 11)
+        return false;
+    else if (step / 16 == 11)
+        step_write_metrics();
     else
         step_log_in(step / 16 % 2);
+    return true;
 }
 
 /* ---- the server's content ---- */
@@ -464,7 +485,8 @@ static void run_step(struct rbuf *in) {
 static void fill_server(struct fake_server *f, uint8_t flags) {
     static struct iggy_topic_permissions topic = {.poll_messages = true};
     static struct iggy_stream_permissions stream = {.read_topics = true, .topics = &topic, .topics_count = 1};
-    f->users[0] = (struct fake_user){.name = "ann.dev", .permissions = {.streams = &stream, .streams_count = 1}};
+    f->users[0] =
+        (struct fake_user){.name = "ann.dev", .permissions = {.streams = &stream, .streams_count = 1}};
     f->checks_numbers = true;
     f->shows_changes = flags & 1;
 
@@ -504,8 +526,9 @@ static void attach_coordinator(struct op *op) {
 static bool gateway_join(void) {
     static const struct gateway_listener listener = {{"PLAINTEXT", 9}, {"gateway", 7}, 9092};
     static struct op attach;
-    const struct iggy_membership membership = {
-        .self = {1, &listener, 1, STR("")}, .is_canceled = is_never_canceled, .on_expelled = ignore_expulsion};
+    const struct iggy_membership membership = {.self = {1, &listener, 1, STR("")},
+                                               .is_canceled = is_never_canceled,
+                                               .on_expelled = ignore_expulsion};
     char reason[512];
     if (iggy_backend_join(gateway.backend, &membership, reason))
         return false;
@@ -517,27 +540,28 @@ static bool gateway_join(void) {
 
 static void gateway_configure(uint8_t flags) {
     memset(&gateway, 0, sizeof gateway);
-    gateway.settings = (struct iggy_backend_settings){.username = "iggy",
-                                                      .password = "secret",
-                                                      .topic_map = &gateway.map,
-                                                      .send_bytes_max = 64 << 20,
-                                                      .batch_bytes_max = 1 << 20,
-                                                      .slots_max = 1 << 14,
-                                                      .produce_sessions = flags & 2,
-                                                      .join_idempotent_batches = flags & 4,
-                                                      .produce_session_idle_ms = 10000,
-                                                      .beyond_end_ms = 500,
-                                                      .below_start = flags & 8 ? BELOW_START_ERROR : BELOW_START_AUTO,
-                                                      .skip_unmappable = flags & 16,
-                                                      .retention_ms = -1,
-                                                      .retention_bytes = -1,
-                                                      .node_id = 1,
-                                                      .durability = DURABILITY_AUTO,
-                                                      .cluster_id = flags & 32 ? NULL : "fuzz",
-                                                      .start_ms = DEADLINE_MS,
-                                                      .loops = gateway.loops,
-                                                      .loops_count = LOOPS_COUNT,
-                                                      .has_cluster_log = flags >= 192};
+    gateway.settings =
+        (struct iggy_backend_settings){.username = "iggy",
+                                       .password = "secret",
+                                       .topic_map = &gateway.map,
+                                       .send_bytes_max = 64 << 20,
+                                       .batch_bytes_max = 1 << 20,
+                                       .slots_max = 1 << 14,
+                                       .produce_sessions = flags & 2,
+                                       .join_idempotent_batches = flags & 4,
+                                       .produce_session_idle_ms = 10000,
+                                       .beyond_end_ms = 500,
+                                       .below_start = flags & 8 ? BELOW_START_ERROR : BELOW_START_AUTO,
+                                       .skip_unmappable = flags & 16,
+                                       .retention_ms = -1,
+                                       .retention_bytes = -1,
+                                       .node_id = 1,
+                                       .durability = DURABILITY_AUTO,
+                                       .cluster_id = flags & 32 ? NULL : "fuzz",
+                                       .start_ms = DEADLINE_MS,
+                                       .loops = gateway.loops,
+                                       .loops_count = LOOPS_COUNT,
+                                       .has_cluster_log = flags >= 192};
 
     const struct iggy_cluster_settings cluster = {.addresses = FAULTY_IGGY_ADDRESS};
     ASSERT_ALWAYS(!iggy_cluster_new(&cluster, &gateway.settings.cluster));
@@ -558,8 +582,8 @@ static void gateway_serve(struct rbuf *in) {
     iggy_backend_load_settings(gateway.backend);
 
     if (!gateway.settings.has_cluster_log || gateway_join()) {
-        for (int i = 0; i < STEPS_MAX && rbuf_left(in) > 0; i++)
-            run_step(in);
+        for (int i = 0; i < STEPS_MAX && rbuf_left(in) > 0 && !gateway.restarts; i++)
+            gateway.restarts = !run_step(in);
         wait_for_calls(0);
         if (gateway.settings.has_cluster_log)
             iggy_backend_leave(gateway.backend);
@@ -582,6 +606,21 @@ static void gateway_release(void) {
     budget_free(gateway.settings.budget);
 }
 
+/* has_little_memory: a response with two large records is truncated. */
+static void gateway_run(struct rbuf *in, uint8_t flags, bool has_little_memory) {
+    while (rbuf_left(in) > 0 && is_fault(*in->at))
+        run_step(in);
+
+    gateway_configure(flags);
+    if (has_little_memory)
+        budget_set_shares(gateway.settings.budget, 0, 60000);
+
+    char reason[512];
+    if (!iggy_backend_new(&gateway.settings, &gateway.backend, reason))
+        gateway_serve(in);
+    gateway_release();
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static const uint32_t versions[] = {IGGY_0_11,   IGGY_NEWEST, IGGY_0_11,   IGGY_NEWEST,
                                         IGGY_0_12_0, IGGY_0_12_1, IGGY_0_12_2, IGGY_0_11};
@@ -591,15 +630,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
 
     simulation_begin(&faulty_iggy);
     fill_server(faulty_iggy_begin(versions[kind % 8], kind >= 192), flags);
-    while (rbuf_left(&in) > 0 && is_fault(*in.at))
-        run_step(&in);
+    memset(sequences, 0, sizeof sequences);
 
-    char reason[512];
-    gateway_configure(flags);
-    if (!iggy_backend_new(&gateway.settings, &gateway.backend, reason))
-        gateway_serve(&in);
+    gateway_run(&in, flags, kind & 8);
+    for (int i = 0; i < RESTARTS_MAX && gateway.restarts; i++)
+        gateway_run(&in, choose_byte(&in), kind & 8);
 
-    gateway_release();
     faulty_iggy_end();
     simulation_end();
     return 0;

@@ -52,7 +52,8 @@ static const struct {
     {API "topics?limit=", {"search", "sort", "skip"}},
     {API "topic?name=", {"skip", "limit"}},
     {API "ends?topic=", {"skip", "limit"}},
-    {API "records?topic=", {"partition", "offset", "time", "before", "limit", "bytes", "skip", "headers_skip"}},
+    {API "records?topic=",
+     {"partition", "offset", "time", "before", "limit", "bytes", "skip", "headers_skip"}},
     {API "records?topic=", {"search", "search", "in", "read_bytes", "offset", "before", "limit", "time"}},
     {API "groups?limit=", {"search", "topic", "sort", "skip"}},
     {API "group?id=", {"skip", "limit", "members_skip"}},
@@ -74,9 +75,21 @@ static const char *usual_value(struct rbuf *in, const char *end) {
     static const char *const parts[] = {"key", "value", "header", "whole_key"};
     static const char *const searches[] = {"",  "o",   "B",     "key",       "hello", "7",           "-7",
                                            "x", "x/y", "trace", "caf%c3%a9", "%0a",   "%f0%9f%98%80"};
-    static const char *const numbers[] = {"1",      "2",          "0",    "3",       "31",
-                                          "33",     "500",        "1000", "1203",    "4097",
-                                          "524288", "2147483647", "-1",   "1700000000031", "9223372036854775807"};
+    static const char *const numbers[] = {"1",
+                                          "2",
+                                          "0",
+                                          "3",
+                                          "31",
+                                          "33",
+                                          "500",
+                                          "1000",
+                                          "1203",
+                                          "4097",
+                                          "524288",
+                                          "2147483647",
+                                          "-1",
+                                          "1700000000031",
+                                          "9223372036854775807"};
     if (strstr(end, "limit"))
         return numbers[choose_byte(in) % 8];
     if (strstr(end, "name") || strstr(end, "topic"))
@@ -109,11 +122,21 @@ static void write_value(struct rbuf *in, const char *end, FILE *to) {
 static void write_request(struct rbuf *in, uint8_t kind, FILE *to) {
     static const char *const methods[] = {"GET", "GET", "GET", "GET", "GET", "HEAD", "OPTIONS", "POST"};
     static const char *const hosts[] = {"localhost", "127.0.0.1:1", "[::1]:1", "example.invalid"};
-    static const char *const logins[] = {
-        NULL, LOGIN_ROOT, LOGIN_READER, LOGIN_READER, LOGIN_ROOT, LOGIN_NOBODY,
-        "aWdneTppZ2d5" /* iggy:iggy */, "YW5uOg==" /* ann: */};
-    static const char *const others[] = {"", "", "", "Via: 1.1 a\r\n", "Content-Length: 0\r\n",
-                                         "Content-Length: 1\r\n", "Connection: close\r\n",
+    static const char *const logins[] = {NULL,
+                                         LOGIN_ROOT,
+                                         LOGIN_READER,
+                                         LOGIN_READER,
+                                         LOGIN_ROOT,
+                                         LOGIN_NOBODY,
+                                         "aWdneTppZ2d5" /* iggy:iggy */,
+                                         "YW5uOg==" /* ann: */};
+    static const char *const others[] = {"",
+                                         "",
+                                         "",
+                                         "Via: 1.1 a\r\n",
+                                         "Content-Length: 0\r\n",
+                                         "Content-Length: 1\r\n",
+                                         "Connection: close\r\n",
                                          "Transfer-Encoding: chunked\r\n"};
     const size_t page = choose_byte(in) % COUNT_OF(pages);
     const char *query = strchr(pages[page].start, '?');
@@ -209,7 +232,7 @@ static void check_content(const struct exchange *x, long status, struct text hea
         ASSERT_ALWAYS(has(head, "\r\nContent-Security-Policy: ") && has(head, "\r\nCache-Control: no-store"));
     ASSERT_ALWAYS((status == 401) == has(head, "\r\nWWW-Authenticate: Basic "));
 
-    if (x->listener == LISTENER_OPEN || has(x->sent, LOGIN_ROOT))
+    if (x->listener != LISTENER_STRICT || has(x->sent, LOGIN_ROOT))
         return;
     ASSERT_ALWAYS(status != 200 || !has(body, HIDDEN));
     if (!has(x->sent, LOGIN_READER) && !has(x->sent, LOGIN_NOBODY))

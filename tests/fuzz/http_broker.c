@@ -14,6 +14,7 @@
 #include "base/logging.h"
 #include "broker.h"
 #include "http/http.h"
+#include "iggy/batch.h"
 #include "kafka/service/service.h"
 #include "net/listener.h"
 #include "net/loop.h"
@@ -121,7 +122,8 @@ static int16_t produce(const char *name, int count, enum codec codec, struct byt
 
 static void add_topics(void) {
     static char large[70000];
-    const struct bytes json = BYTES("{\"a\":\"caf\\u00e9 \\ud83d\\ude00\\n\",\"b\":\"{\\\"c\\\":\\\"x\\\\/y\\\"}\"}");
+    const struct bytes json =
+        BYTES("{\"a\":\"caf\\u00e9 \\ud83d\\ude00\\n\",\"b\":\"{\\\"c\\\":\\\"x\\\\/y caf\\\\u00e9\\\"}\"}");
     const struct bytes text = {memset(large, 'x', sizeof large), sizeof large};
     add_topic("orders", 3, "delete");
     add_topic("large", 1, "delete");
@@ -143,6 +145,26 @@ static void add_topics(void) {
     ASSERT_ALWAYS(produce("missing", 1, CODEC_NONE, BYTES_NULL, BYTES("no topic"), 0));
 }
 
+/* An Iggy client's message, which no Kafka record can stand for: its mapping has an unknown version. */
+static void add_message(void) {
+    static const char payload_and_headers[] = "m\2\7\0\0\0kafka.v\1\1\0\0\0\2";
+    const uint64_t time_us = (uint64_t)RECORDS_TIME_MS * 1000;
+    struct iggy_batch_builder builder = {0};
+    struct store_batch batch = {
+        .max_timestamp = RECORDS_TIME_MS, .records_count = 1, .format = STORE_FORMAT_IGGY};
+    uint8_t *body;
+    ASSERT_ALWAYS(!iggy_batch_builder_init(&builder, time_us, 0));
+    ASSERT_ALWAYS(!iggy_batch_builder_add(&builder, NULL, time_us, 1, sizeof payload_and_headers - 2, &body));
+    memcpy(body, payload_and_headers, sizeof payload_and_headers - 1);
+    iggy_batch_builder_finish(&builder, &batch.payload);
+
+    struct backend *log = broker.parts.backend;
+    struct topic *topic = store_topic_find(embedded_store(log), embedded_stream(log), STR("orders"));
+    ASSERT_ALWAYS(!partition_append(topic_partition(topic, 1), &batch, 1));
+    topic_unref(topic);
+    iggy_batch_builder_release(&builder);
+}
+
 /* ---- groups ---- */
 
 static void commit(const char *group, const char *name, int64_t offset) {
@@ -160,8 +182,9 @@ static void commit(const char *group, const char *name, int64_t offset) {
 static void join_classic(const char *group, const char *protocol_type) {
     struct join_group_req_protocol protocol = {STR("range"),
                                                BYTES("\0\0\0\0\0\2\0\6orders\0\7missing\xff\xff\xff\xff")};
-    const struct join_group_req join = {str_of(group),         SESSION_MS, SESSION_MS, STR(""), STR("static"),
-                                        str_of(protocol_type), &protocol,  1,          STR("a reason")};
+    const struct join_group_req join = {
+        str_of(group),         SESSION_MS, SESSION_MS, STR(""),        STR("static"),
+        str_of(protocol_type), &protocol,  1,          STR("a reason")};
     const struct join_group_res *joined = kafka_ask('c', 11, 8, &join);
     ASSERT_ALWAYS(joined->error_code == 0);
 
@@ -221,7 +244,7 @@ static void add_users(void) {
     } grants[] = {{ACL_TOPIC, ACL_LITERAL, ACL_READ, "orders", "User:ann"},
                   {ACL_TOPIC, ACL_LITERAL, ACL_DESCRIBE, "profiles", "User:ann"},
                   {ACL_GROUP, ACL_PREFIXED, ACL_DESCRIBE, "b", "User:ann"},
-{ACL_GROUP, ACL_LITERAL, ACL_READ, HIDDEN, "User:eve"}, /* else all consumers see it */
+                  {ACL_GROUP, ACL_LITERAL, ACL_READ, HIDDEN, "User:eve"}, /* else all consumers see it */
                   {ACL_CLUSTER, ACL_LITERAL, ACL_DESCRIBE_CONFIGS, ACL_CLUSTER_NAME, "User:ann"}};
     for (size_t i = 0; i < COUNT_OF(grants); i++) {
         const struct acl acl = {.resource = grants[i].resource,
@@ -274,7 +297,7 @@ static void http_broker_configure(void) {
                                 "IGGY_KAFKA_BIND_ADDR=127.0.0.1:0",
                                 "IGGY_KAFKA_HTTP_ADDR=127.0.0.1:0",
                                 "IGGY_KAFKA_HTTP_LOGIN=always",
-"IGGY_KAFKA_IGGY_LISTEN_ADDR=off",
+                                "IGGY_KAFKA_IGGY_LISTEN_ADDR=off",
                                 "IGGY_KAFKA_ROOT_PASSWORD=sesame1",
                                 "IGGY_KAFKA_THREADS=1",
                                 "IGGY_KAFKA_FSYNC=never",
@@ -316,9 +339,11 @@ static void http_broker_start(void) {
 
     arena_init(&broker.arena, NULL, 0, ARENA_BYTES_MAX);
     kafka_connect();
-    kafka_ask('a', 18, 3, &(struct api_versions_req){.client_software_name = STR("fuzz"),
-                                                     .client_software_version = STR("1.0")});
+    kafka_ask('a', 18, 3,
+              &(struct api_versions_req){.client_software_name = STR("fuzz"),
+                                         .client_software_version = STR("1.0")});
     add_topics();
+    add_message();
     add_groups();
     add_users();
     arena_release(&broker.arena);

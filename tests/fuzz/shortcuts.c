@@ -27,14 +27,14 @@ int argon2id_hash_encoded(const uint32_t passes, const uint32_t memory_kib, cons
     (void)salt_len;
     (void)hash_len;
     (void)snprintf(out, out_len, "plain:%.*s", (int)(password_len < 80 ? password_len : 80),
-             (const char *)password);
+                   (const char *)password);
     return ARGON2_OK;
 }
 
 int argon2id_verify(const char *encoded, const void *password, const size_t password_len) {
     char own[128];
     (void)snprintf(own, sizeof own, "plain:%.*s", (int)(password_len < 80 ? password_len : 80),
-             (const char *)password);
+                   (const char *)password);
     return strcmp(own, encoded) == 0 ? ARGON2_OK : ARGON2_VERIFY_MISMATCH;
 }
 
