@@ -413,6 +413,21 @@ TEST(a_recreated_log_is_noticed_without_a_hint_also_without_offsets) {
     }
 }
 
+TEST(a_log_that_seems_to_change_at_each_append_is_read_again_about_once_a_second) {
+    begin_cluster(1, 1);
+    sim.repeats_offset = sim.has_lost_records = true;
+    sim_write(gateways, 0);
+    sim_run(5000);
+
+    CHECK(gateways[0].problems[CLUSTER_LOG_CHANGED] > 0);
+    CHECK(gateways[0].problems[CLUSTER_LOG_CHANGED] <= 7 * CLUSTER_PARTITIONS);
+    for (int32_t i = 0; i < CLUSTER_PARTITIONS; i++)
+        CHECK(sim.partitions[i].appends < 40);
+
+    sim.repeats_offset = false;
+    end_calm();
+}
+
 TEST(a_slot_that_was_trimmed_too_far_continues_with_a_warning) {
     begin_cluster(1, 1);
     write_many(0, 100);

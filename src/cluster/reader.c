@@ -82,11 +82,16 @@ static void finish(struct log_reader *reader, enum log_outcome outcome) {
     if (reader->is_canceled)
         return;
 
-    if (outcome == LOG_CHANGED)
+    if (outcome == LOG_CHANGED) {
         context_report(reader->context, CLUSTER_LOG_CHANGED,
                        "partition %d of the cluster log no longer has records that this gateway has read; "
                        "reading the partition again",
                        reader->partition);
+
+        /* The first change is followed at once. A server with wrong offsets would repeat it without end. */
+        reader->ready_ms = MAX(reader->ready_ms, MAX(reader->context->now_ms, reader->reread_ms));
+        reader->reread_ms = reader->ready_ms + reader->context->settings.hello_ms;
+    }
     reader->on_outcome(reader, outcome);
 }
 

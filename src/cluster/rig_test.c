@@ -252,7 +252,8 @@ static void answer(struct sim_gateway *g, int32_t partition) {
     if (f.state == SIM_FAILED) {
         cluster_failed(g->state, clock_of(g), partition);
     } else if (f.request.verb == CLUSTER_APPEND) {
-        cluster_appended(g->state, clock_of(g), partition, happens(sim.no_offset_percent) ? -1 : f.offset);
+        const int64_t offset = sim.repeats_offset ? 0 : f.offset;
+        cluster_appended(g->state, clock_of(g), partition, happens(sim.no_offset_percent) ? -1 : offset);
     } else {
         for (int32_t i = f.from; i < f.to; i++)
             page[i - f.from] = (struct cluster_message){p->rows[i].offset, {p->rows[i].data, p->rows[i].len}};
