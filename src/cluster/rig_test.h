@@ -61,7 +61,7 @@ struct sim_world {
     int32_t fault_percent, gap_percent, no_offset_percent, lag_ms, page_max;
     bool has_wrong_clocks, has_lost_records;
     bool repeats_offset; /* each append is confirmed with the offset 0 */
-    bool is_unchecked; /* the test writes keys or trims records that the model does not follow */
+    bool is_unchecked;   /* the test writes keys or trims records that the model does not follow */
 
     struct sim_partition partitions[CLUSTER_PARTITIONS];
     struct sim_gateway gateways[SIM_GATEWAYS];

@@ -1,5 +1,6 @@
 /* The state of the whole server. A part that cannot be measured, or that the user may not see, is null. */
 #include "base/clock.h"
+#include "base/saturating.h"
 #include "console/clients.h"
 #include "console/groups.h"
 #include "iggy_client/cluster.h"
@@ -63,8 +64,8 @@ static json_t *totals_show(struct visit *v, const struct backend_usage *u, int64
             continue;
         topics++;
         partitions += u->topics[i].partitions_count;
-        records += u->topics[i].records;
-        size_bytes += u->topics[i].size_bytes;
+        records = saturating_add(records, (uint64_t)u->topics[i].records);
+        size_bytes = saturating_add(size_bytes, (uint64_t)u->topics[i].size_bytes);
     }
     return SHOWN_OBJECT({"topics", shown_count(topics)}, {"partitions", shown_count(partitions)},
                         {"records", shown_exact(records)},

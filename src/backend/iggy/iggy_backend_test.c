@@ -633,3 +633,28 @@ TEST(the_usage_leaves_out_topics_that_do_not_exist) { /* D17-1 */
     CHECK_EQ(turn.usage.topics_count, 2);
     rig_close(&rig);
 }
+
+TEST(the_usage_of_a_topic_with_impossible_numbers_does_not_overflow) {
+    static const struct str name = {"a", 1};
+    rig_open(&rig, (struct rig_options){0});
+    fake_add_topic(&rig.server, "kafka", "a", 2);
+    fake_lock(&rig.server);
+    struct fake_topic *t = fake_topic_named(&rig.server, "a");
+    t->next_offset[0] = t->next_offset[1] = INT64_MAX;
+    rig.server.message_bytes = 2;
+    fake_unlock(&rig.server);
+
+    for (int is_listed = 0; is_listed < 2; is_listed++) {
+        struct turn turn = {.usage = {.arena = &rig.made,
+                                      .deadline_ms = clock_ms() + RIG_WAIT_MS,
+                                      .all = is_listed,
+                                      .sums_only = is_listed,
+                                      .names = &name,
+                                      .names_count = 1}};
+        turn_run(&rig, &turn, start_usage);
+        CHECK_EQ(turn.usage.topics_count, 1);
+        CHECK_EQ(turn.usage.topics[0].records, INT64_MAX);
+        CHECK_EQ(turn.usage.topics[0].size_bytes, INT64_MAX);
+    }
+    rig_close(&rig);
+}

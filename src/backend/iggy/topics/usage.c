@@ -8,6 +8,7 @@
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/settings/settings_log.h"
 #include "backend/iggy/topics/topics.h"
+#include "base/saturating.h"
 #include "net/fan_out.h"
 #include "net/loop.h"
 
@@ -76,9 +77,10 @@ static enum status usage_fill(struct bridge *b, struct arena *a, const struct to
     for (int64_t i = 0; i < out->partitions_count; i++) {
         const struct partition_metadata *p = &metadata->partitions[i];
         int64_t end = ends_get(b->ends, metadata, (int32_t)i).offset;
-        out->partitions[i] = (struct backend_partition_usage){metadata_start(p), end, (int64_t)p->size_bytes};
-        out->records += end - metadata_start(p);
-        out->size_bytes += out->partitions[i].size_bytes;
+        const int64_t start = metadata_start(p);
+        out->partitions[i] = (struct backend_partition_usage){start, end, saturating_add(0, p->size_bytes)};
+        out->records = saturating_add(out->records, end > start ? (uint64_t)(end - start) : 0);
+        out->size_bytes = saturating_add(out->size_bytes, p->size_bytes);
     }
     return ST_OK;
 }
@@ -105,8 +107,8 @@ static void usage_from_listing(struct usage_job *job) {
         struct backend_topic_usage *to = &call->topics[i];
         *to = (struct backend_topic_usage){.name = arena_text(call->arena, from->name),
                                            .partitions_count = from->facts.partitions_count,
-                                           .size_bytes = (int64_t)from->facts.size_bytes,
-                                           .records = (int64_t)from->facts.messages_count,
+                                           .size_bytes = saturating_add(0, from->facts.size_bytes),
+                                           .records = saturating_add(0, from->facts.messages_count),
                                            .stream_id = from->facts.stream,
                                            .topic_id = from->facts.topic_id};
 
