@@ -111,7 +111,7 @@ static struct bytes choose_batch(struct call *c) {
     if (producer % 4 > 0) {
         int32_t *next = &sequences[producer % 4 == 3];
         b.producer_id = 1 + (producer % 4 == 3);
-        b.producer_epoch = producer >= 240;
+        b.producer_epoch = (int16_t)(producer >= 240);
         b.base_sequence = abs(*next + jumps[producer / 4 % 4]);
         *next = b.base_sequence + 2;
     }

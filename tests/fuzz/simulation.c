@@ -68,7 +68,7 @@ static int64_t due_after(int wait_ms) {
 /* Returns whether the loop had something to do. */
 static bool thread_step(struct simulated_thread *t) {
     struct pollfd events = {.fd = uv_backend_fd(loop_uv(t->loop)), .events = POLLIN};
-    if (t->due_us > simulation.now_us && poll(&events, 1, 0) == 0)
+    if (t->due_us > simulation.now_us && poll(&events, 1, 0) <= 0)
         return false;
 
     t->due_us = due_after(loop_run_once(t->loop));
