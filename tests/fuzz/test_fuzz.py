@@ -9,6 +9,7 @@ from tests.support import builds
 
 # These decode what comes from the network, so they get more time than the others.
 WEIGHTS = {"request": 6, "iggy_server": 6, "kafka_server": 6, "records": 5, "iggy": 4, "mapping": 4}
+WEIGHTS |= {"gateway": 6, "http": 3}
 WEIGHTS |= dict.fromkeys(("assignment", "batch_filter", "cluster_log", "console", "oauth", "scram"), 2)
 NAMES = [target.removeprefix("fuzz_") for target in builds.FUZZERS]
 
