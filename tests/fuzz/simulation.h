@@ -1,7 +1,7 @@
 /*
- * Runs event loops, the work pool and blocking calls on one thread, on a simulated clock, and without a network.
- * So an input always takes the same course, and a timeout of seconds takes no time. The code under test is
- * unchanged: the linker replaces the calls in SIMULATED of targets.cmake, net/work.c and base/random.c.
+ * Runs event loops, the work pool and blocking calls on one thread, on a simulated clock, and without a
+ * network. So an input always takes the same course, and a timeout of seconds takes no time. The linker
+ * replaces net/work.c, base/random.c, clock_gettime, and the calls in SIMULATED of targets.cmake.
  *
  * The simulation takes steps while a caller waits. If nothing is ready, the clock jumps to the next timer.
  * Code that stays busy without progress aborts the process.
