@@ -4,6 +4,7 @@
 #include "backend/coordination.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/saturating.h"
 #include "console/groups.h"
 #include "console/subscriptions.h"
 
@@ -162,7 +163,7 @@ static void page_add_offsets(struct group_page *p, const struct backend_committe
         const int64_t lag = snapshot_lag(p->groups, part);
         page_add(p, &(struct partition_row){t->name, part->partition, part->offset,
                                             t->partitions[part->partition].end, lag, NULL});
-        p->lag += lag;
+        p->lag = saturating_add(p->lag, (uint64_t)lag);
     }
     if (p->rows_count == 0)
         return;

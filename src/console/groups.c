@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/saturating.h"
 #include "base/utf8.h"
 
 struct str group_id_of(struct str name, char room[GROUP_ID_BYTES]) {
@@ -56,7 +57,7 @@ static void row_add_lag(const struct row_tally *tally, const struct snapshot_gro
     const struct backend_committed *offsets = snapshot_offsets(s, row->name);
     for (int32_t i = 0; i < offsets->parts_count; i++)
         if (row_add_topic(tally, g, row, offsets->parts[i].topic))
-            row->lag += snapshot_lag(s, &offsets->parts[i]);
+            row->lag = saturating_add(row->lag, (uint64_t)snapshot_lag(s, &offsets->parts[i]));
 
     /* Assignments are hidden together with the members. */
     row->may_lag_more =

@@ -10,6 +10,7 @@
 #include "access/access.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/saturating.h"
 #include "base/search.h"
 #include "base/utf8.h"
 #include "kafka/rights.h"
@@ -173,7 +174,7 @@ static void write_lag(const struct usage_reader *r, const struct snapshot *s, FI
             struct str topic = part->topic;
             int64_t records = 0;
             for (; part < end && str_equal(part->topic, topic); part++)
-                records += snapshot_lag(s, part);
+                records = saturating_add(records, (uint64_t)snapshot_lag(s, part));
             if (!sees_topic(r, topic))
                 continue;
 
