@@ -273,13 +273,34 @@ static void check_health(int port) {
     ASSERT_ALWAYS(status == 0 || (status == 200 && strcmp(body, "live\n") == 0));
 }
 
+/* Whether this login gets the list of topics with the hidden one. It must get a list. */
+static bool sees_hidden_topic(const char *login) {
+    struct exchange x = {.listener = LISTENER_STRICT};
+    const int fd = connect_from(0, http_broker_port(x.listener));
+    ASSERT_ALWAYS(
+        dprintf(fd,
+                "GET " API
+                "topics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nAuthorization: Basic %s\r\n\r\n",
+                login) > 0);
+    exchange_receive(&x, fd);
+    close(fd);
+
+    ASSERT_ALWAYS(has(x.received, "HTTP/1.1 200 ") && has(x.received, "orders"));
+    const bool sees = has(x.received, HIDDEN);
+    mem_free(x.received.ptr);
+    return sees;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static uint32_t inputs_count;
     struct rbuf in = {data, size > 0 ? data + size : data};
     const uint8_t first = choose_byte(&in);
     struct exchange x = {.listener = first % 8 == 7 ? LISTENER_STARTING : first % 2};
     const int port = http_broker_port(x.listener);
-    inputs_count++;
+
+    /* The checks of an input would also pass on a listener that answers nothing. */
+    if (inputs_count++ == 0)
+        ASSERT_ALWAYS(sees_hidden_topic(LOGIN_ROOT) && !sees_hidden_topic(LOGIN_READER));
 
     /* Idle connections of the same address, one of which the next connection replaces. */
     int idle[PLACES_OF_ADDRESS_MAX];

@@ -1,7 +1,7 @@
 /*
  * What Kafka clients send, from the socket to the response. The whole broker runs in this process, with a
  * listener for each security protocol. kafka/probe.h judges the responses. In addition, a user without
- * permissions must not read or change anything.
+ * permissions must not read or change topics, ACLs, users or settings.
  *
  * An input is a list of steps. Each has a byte for its kind and connection, a length, and that many bytes of
  * choices (kafka/choices.h).
@@ -59,7 +59,9 @@ static struct {
     struct values values;
     struct probe clients[CLIENTS];
     int32_t requests_count;
+    int32_t unanswered_count; /* of the requests that can change what later inputs find */
     bool has_sent_acls;
+    bool has_succeeded; /* the last response */
 } run;
 
 /* ---- responses ---- */
@@ -87,20 +89,27 @@ static bool has_success(const struct schema *s, const void *body) {
     return false;
 }
 
+static bool is_global_change(int16_t key) {
+    return key == KEY_CREATE_ACLS || key == KEY_ALTER_SCRAM || key == KEY_ALTER_CONFIGS ||
+           key == KEY_INCREMENTAL_ALTER_CONFIGS;
+}
+
 static void on_response(struct probe *c, int16_t key, const void *body) {
     const struct schema *s = kmsg_response(key);
     values_learn(&run.values, s, body);
 
-    const bool is_global = key == KEY_CREATE_ACLS || key == KEY_ALTER_SCRAM || key == KEY_ALTER_CONFIGS ||
-                           key == KEY_INCREMENTAL_ALTER_CONFIGS;
+    const bool is_global = is_global_change(key);
+    run.unanswered_count -= is_global || key == KEY_DELETE_ACLS;
+    run.has_succeeded = has_success(s, body);
+
     const bool uses_topic = key == KEY_PRODUCE || key == KEY_FETCH || key == KEY_CREATE_TOPICS ||
                             key == KEY_DELETE_TOPICS || key == KEY_DELETE_RECORDS ||
                             key == KEY_CREATE_PARTITIONS;
     if (c->is_powerless && !run.has_sent_acls && (is_global || uses_topic || key == KEY_DELETE_ACLS))
-        ASSERT_ALWAYS(!has_success(s, body));
+        ASSERT_ALWAYS(!run.has_succeeded);
 
     if (is_global)
-        is_changed |= has_success(s, body);
+        is_changed |= run.has_succeeded;
     const struct delete_acls_res *deleted = body;
     for (int32_t i = 0; key == KEY_DELETE_ACLS && i < deleted->filter_results_count; i++)
         is_changed |= deleted->filter_results[i].matching_acls_count > 0;
@@ -114,7 +123,9 @@ static enum expectation expectation_of(int16_t key, const void *body) {
 }
 
 static void send_frame(struct probe *c, struct rbuf *in, struct bytes frame, enum expectation expects) {
-    run.has_sent_acls |= frame.len >= 2 && be_get(frame.ptr, 2) == KEY_CREATE_ACLS;
+    const int16_t key = (int16_t)(frame.len >= 2 ? be_get(frame.ptr, 2) : 0);
+    run.has_sent_acls |= key == KEY_CREATE_ACLS;
+    run.unanswered_count += is_global_change(key) || key == KEY_DELETE_ACLS;
     probe_send(c, frame, expects, choose_one_in(in, 16) ? choose_byte(in) : 0);
 }
 
@@ -235,24 +246,29 @@ static void step_connect(struct probe *c, struct rbuf *in) {
 
 /* ---- what each input finds ---- */
 
-static void must_succeed(struct probe *c, int16_t key, const void *body) {
+static void must_answer(struct probe *c, int16_t key, const void *body) {
     const int16_t version = api_find(key)->version_max;
     send_request(c, &(struct rbuf){0}, key, version, body, EXPECT_RESPONSE);
     probe_await(c);
     ASSERT_ALWAYS(!c->has_ended && c->pending_count == 0);
 }
 
-/* Two partitions, and two records in the first. */
+static void must_succeed(struct probe *c, int16_t key, const void *body) {
+    must_answer(c, key, body);
+    ASSERT_ALWAYS(run.has_succeeded);
+}
+
+/* Two partitions, and two records in the first, unless the input has changed ACLs or defaults. */
 static void create_topic(struct str name) {
     struct probe c;
     open_at(&c, 0, NULL);
 
     struct create_topics_req_topic topic = {.name = name, .num_partitions = 2, .replication_factor = 1};
-    must_succeed(&c, KEY_CREATE_TOPICS, &(struct create_topics_req){&topic, 1, .timeout_ms = INT32_MAX});
+    must_answer(&c, KEY_CREATE_TOPICS, &(struct create_topics_req){&topic, 1, .timeout_ms = INT32_MAX});
 
     struct produce_req_partition partition = {.records = values_batch(&run.values, &(struct rbuf){0})};
     struct produce_req_topic data = {name, run.values.topic_ids[0], &partition, 1};
-    must_succeed(&c, KEY_PRODUCE, &(struct produce_req){STR_NULL, 1, INT32_MAX, &data, 1});
+    must_answer(&c, KEY_PRODUCE, &(struct produce_req){STR_NULL, 1, INT32_MAX, &data, 1});
     probe_close(&c, true);
 }
 
@@ -403,7 +419,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (inputs_count++ % INPUTS_PER_BROKER == 0 || is_changed)
         start_broker();
     run.values = (struct values){.arena = &run.arena, .number = inputs_count, .create_topic = create_topic};
-    run.requests_count = 0;
+    run.requests_count = run.unanswered_count = 0;
     run.has_sent_acls = false;
 
     struct rbuf in = {data, size > 0 ? data + size : data};
@@ -416,6 +432,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
 
     for (int i = 0; i < CLIENTS; i++)
         probe_close(&run.clients[i], false);
+    is_changed |= run.unanswered_count > 0;
     arena_release(&run.arena);
     return 0;
 }

@@ -1,6 +1,7 @@
 #include "http_broker.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -50,6 +51,15 @@ static void kafka_connect(void) {
     ASSERT_ALWAYS(connect(broker.kafka_fd, (const struct sockaddr *)&to, sizeof to) == 0);
 }
 
+/* libFuzzer's timer can interrupt the call. */
+static void receive_all(uint8_t *to, size_t size) {
+    for (size_t done = 0; done < size;) {
+        const ssize_t len = recv(broker.kafka_fd, to + done, size - done, 0);
+        ASSERT_ALWAYS(len > 0 || (len < 0 && errno == EINTR));
+        done += len > 0 ? (size_t)len : 0;
+    }
+}
+
 /* Returns the decoded response. client: its id, one letter. */
 static void *kafka_ask(char client, int16_t key, int16_t version, const void *request) {
     struct wbuf body;
@@ -68,10 +78,10 @@ static void *kafka_ask(char client, int16_t key, int16_t version, const void *re
     ASSERT_ALWAYS(send(broker.kafka_fd, frame, frame_bytes, 0) == (ssize_t)frame_bytes);
 
     uint8_t prefix[4];
-    ASSERT_ALWAYS(recv(broker.kafka_fd, prefix, sizeof prefix, MSG_WAITALL) == sizeof prefix);
+    receive_all(prefix, sizeof prefix);
     const size_t size = be_get(prefix, 4);
     uint8_t *bytes = arena_take(&broker.arena, size);
-    ASSERT_ALWAYS(recv(broker.kafka_fd, bytes, size, MSG_WAITALL) == (ssize_t)size);
+    receive_all(bytes, size);
 
     const struct decode_limits limits = {INT16_MAX, INT16_MAX};
     struct rbuf in = {bytes + 4 + response_header_version(key, version), bytes + size};

@@ -7,11 +7,7 @@
 
 #include <sys/param.h>
 
-#include "base/rbuf.h"
-
-static inline uint8_t choose_byte(struct rbuf *in) {
-    return in->at < in->end ? *in->at++ : 0;
-}
+#include "../choices.h"
 
 /* True for one of `count` bytes, and never for 0. */
 static inline bool choose_one_in(struct rbuf *in, int count) {
@@ -20,9 +16,8 @@ static inline bool choose_one_in(struct rbuf *in, int count) {
 
 /* At most len_max of the input's own bytes, borrowed. */
 static inline struct str choose_text(struct rbuf *in, size_t len_max) {
-    const size_t wanted = choose_byte(in) % (len_max + 1), len = MIN(wanted, rbuf_left(in));
-    in->at += len;
-    return (struct str){(const char *)in->at - len, (int32_t)len};
+    const struct bytes text = choose_bytes(in, choose_byte(in) % (len_max + 1));
+    return (struct str){(const char *)text.ptr, text.len};
 }
 
 /* One part of "a|b|c", borrowed. */
