@@ -35,7 +35,7 @@ struct log_reader {
     int32_t sent_bytes;
     int64_t ready_ms;
     int32_t pause_ms;
-    int64_t reread_ms;      /* after LOG_CHANGED, no request starts before this time */
+    int64_t reread_ms;      /* the next LOG_CHANGED starts no request before this time */
     int64_t skip_report_ms; /* no skipped message is reported before this time */
     int32_t missing_ms;     /* the sum of the pauses after pages that lacked a known record */
 };

@@ -194,6 +194,16 @@ static uint64_t setting_number(const struct topic_settings *s, const char *key, 
     return found ? strtoull(found->value, NULL, 10) : otherwise;
 }
 
+static uint64_t applied_size(const struct topic_settings *s, const struct topic_rules *rules,
+                             uint32_t partitions_count) {
+    const uint64_t share = (uint64_t)rules->retention_bytes, exact = setting_number(s, TOPIC_SIZE, 0);
+    uint64_t size = 0;
+    if (!rules->deletes || rules->retention_bytes < 0 ||
+        __builtin_mul_overflow(share, partitions_count > 0 ? partitions_count : 1, &size))
+        return IGGY_NEVER;
+    return exact > 0 && partition_share(exact, partitions_count) == share ? exact : size > 0 ? size : 1;
+}
+
 /* One segment, but no more than Iggy's standard unless the topic has its own size. */
 static uint64_t size_min_bytes(const struct topic_settings *s, const struct topic_patch *patch) {
     const uint64_t standard = option_find(IGGY_RESOURCE_TOPIC, patch->version, STR("segment_size"))->number;
@@ -213,9 +223,9 @@ uint32_t topic_settings_apply(struct topic_settings *s, struct topic_patch *patc
     patch->name = STR_NULL;
 
     /* A limit of Kafka's can be below one segment. Clients see it, so they may send it back, or scale it. */
-    const bool is_limited = patch->rules && patch->rules->retention_bytes >= 0;
-    const uint64_t size_before =
-        setting_number(s, TOPIC_SIZE, is_limited ? (uint64_t)patch->rules->retention_bytes : IGGY_NEVER);
+    const uint64_t applied =
+        patch->rules ? applied_size(s, patch->rules, patch->partitions_count) : IGGY_NEVER;
+    const uint64_t size_before = setting_number(s, TOPIC_SIZE, applied);
 
     uint32_t code = options_check(&request, patch->version, patch->created);
     while (!code && tlv_next(&left, &e) == ST_OK)
@@ -244,16 +254,6 @@ static uint64_t applied_expiry_us(const struct topic_settings *s, const struct t
     if (!rules->deletes || rules->retention_ms < 0 || ms > IGGY_NEVER / 1000)
         return IGGY_NEVER;
     return exact > 0 && expiry_ms(exact) == ms ? exact : ms > 0 ? ms * 1000 : 1; /* 0 is the default */
-}
-
-static uint64_t applied_size(const struct topic_settings *s, const struct topic_rules *rules,
-                             uint32_t partitions_count) {
-    const uint64_t share = (uint64_t)rules->retention_bytes, exact = setting_number(s, TOPIC_SIZE, 0);
-    uint64_t size = 0;
-    if (!rules->deletes || rules->retention_bytes < 0 ||
-        __builtin_mul_overflow(share, partitions_count > 0 ? partitions_count : 1, &size))
-        return IGGY_NEVER;
-    return exact > 0 && partition_share(exact, partitions_count) == share ? exact : size > 0 ? size : 1;
 }
 
 /* Reads the value that applies, unless it is the option's standard. Returns whether a client has set it. */

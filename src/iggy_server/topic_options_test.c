@@ -289,3 +289,21 @@ TEST(a_topic_that_only_compacts_shows_no_limits) { /* L-34 */
     CHECK(shown.message_expiry_us == IGGY_NEVER && shown.max_topic_size == IGGY_NEVER);
     fixture_close(&f);
 }
+
+TEST(only_a_topic_whose_limit_is_below_one_segment_may_get_another_such_limit) { /* L-34 */
+    struct fixture f;
+    struct topic_rules rules = topic_rules_standard();
+    fixture_open(&f);
+    add_u64("max_topic_size", 1 << 20);
+    struct topic_patch patch = {
+        .options = {block, block_len}, .version = IGGY_0_11, .partitions_count = 3, .rules = &rules};
+    rules.segment_bytes = 1 << 30;
+
+    rules.retention_bytes = 512 << 20;
+    CHECK_EQ(topic_settings_apply(&f.settings, &patch), IGGY_ERR_INVALID_TOPIC_SIZE);
+
+    rules.retention_bytes = 100 << 20;
+    topic_settings_load(&f.settings, &f.arena, NULL);
+    CHECK_EQ(topic_settings_apply(&f.settings, &patch), 0);
+    fixture_close(&f);
+}

@@ -95,7 +95,7 @@ static enum status search_iggy_batches(struct append_search *q) {
         const int64_t middle = low + (high - low) / 2;
         struct timed_batch b;
         enum status st = timed_batch_at(q->partition, middle, &b);
-        if (st == ST_CORRUPT || (!st && b.is_kafka)) /* damage among Kafka batches hides no Iggy batch */
+        if (st == ST_CORRUPT || (!st && b.is_kafka)) /* the damage may lie among Kafka batches */
             st = timed_batch_find(q, (struct store_search){middle, high, INT64_MIN, STORE_FORMAT_IGGY}, &b);
 
         if (st == ST_OUT_OF_RANGE && middle < partition_start(q->partition)) /* retention has passed it */
@@ -137,7 +137,11 @@ enum status append_time_find(struct embedded *b, const struct topic *t, struct p
     if (st && st != ST_NOT_FOUND)
         return st;
 
+    /* The search has passed damage as Kafka batches. Right before its result, that may have hidden the match. */
     const int64_t start = partition_start(p);
+    if (q.offset > start && timed_batch_at(p, q.offset - 1, &first) == ST_CORRUPT)
+        return ST_CORRUPT;
+
     part->offset = q.offset == end ? -1 : MAX(q.offset, start);
     part->searched_end = end;
     part->timestamp_ms = -1;

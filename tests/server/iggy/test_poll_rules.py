@@ -21,7 +21,7 @@ pytestmark = pytest.mark.build("asan")
 
 POLL, SYNC_GROUP, BY_CODE = 100, 606, 2
 CREATE_GROUP, JOIN_GROUP = 139, 148
-UNAUTHORIZED, PARTITION_NOT_FOUND = 41, 3007
+UNAUTHORIZED, PARTITION_NOT_FOUND, CANNOT_READ_MESSAGE = 41, 3007, 4011
 MINUTE_MS = 60_000
 
 
@@ -114,23 +114,42 @@ def remove_hint(index):
     index.write_bytes(content)
 
 
+def restart_with_damage(server):
+    """Destroys the header of the last batch in the second segment, which is the 20th."""
+    assert server.stop() == 0
+    damaged = sorted(pathlib.Path(server.data).glob("topics/*/*/0/*.log"))[1]
+    remove_hint(damaged.with_suffix(".idx"))
+
+    content = damaged.read_bytes()
+    at = content.rindex(b"IGKB")
+    damaged.write_bytes(content[:at] + b"????" + content[at + 4 :])
+    server.start()
+
+
 def test_damage_among_kafka_batches_does_not_fail_polls_for_later_times(deploy):  # L-44
     server, begin_ms = deploy("embedded", iggy=True), now_us() // 1000 - 10 * MINUTE_MS
     with connected(server) as client, connect(server) as conn:
         topic = Topic(client, "kafka", "orders", segment_size=MIB)
         for number in range(40):
             write(conn, "orders", [b"x" * 100_000], ts=begin_ms + number)
-    assert server.stop() == 0
 
-    damaged = sorted(pathlib.Path(server.data).glob("topics/*/*/0/*.log"))[1]
-    remove_hint(damaged.with_suffix(".idx"))
-    content = damaged.read_bytes()
-    at = content.index(b"IGKB", 1)
-    damaged.write_bytes(content[:at] + b"????" + content[at + 4 :])
-
-    server.start()
+    restart_with_damage(server)
     with connected(server) as topic.client:
         assert topic.offsets(BY_TIME, (begin_ms + 35) * 1000, 1) == [35]
+
+
+def test_a_poll_for_the_time_of_a_damaged_iggy_batch_fails(deploy):  # L-44
+    server = deploy("embedded", iggy=True)
+    with connected(server) as client:
+        topic = Topic(client, "shop", "orders", segment_size=MIB)
+        for _ in range(40):
+            topic.send([b"x" * 100_000], origin_us=now_us() - 10 * MINUTE_MS * 1000)
+        wanted_us = topic.messages(BY_OFFSET, 19, 1)[0]["stored"]
+
+    restart_with_damage(server)
+    with connected(server) as topic.client, pytest.raises(Refusal) as refusal:
+        topic.offsets(BY_TIME, wanted_us, 1)
+    assert refusal.value.code == CANNOT_READ_MESSAGE
 
 
 def test_auto_commit_only_advances_and_a_store_may_go_back(client):  # L-62
