@@ -1,7 +1,8 @@
 /*
  * The program behind "iggy-gateway-kafka import", which starts it with each option as --name=value. It is a
  * program of its own so that the server does not link librdkafka. Exit codes: as the server's.
- * The commands topics and groups start it with their name and their arguments.
+ * The commands topics and groups start it with their name and their arguments. An argument of local_broker.h can
+ * come first.
  * The image's console tools start it with "with-kcat-settings ADDRESS CLIENT_FILE COMMAND...".
  */
 #include <errno.h>
@@ -14,6 +15,7 @@
 #include "cli/admin/admin.h"
 #include "cli/admin/kcat_settings.h"
 #include "cli/client/client_file.h"
+#include "cli/client/local_broker.h"
 #include "cli/client/option_values.h"
 #include "cli/import/job/job.h"
 
@@ -86,16 +88,21 @@ static bool make_side(const char *name, enum import_option address, enum import_
     if (options[OPTION_TIMEOUT] &&
         !option_parse_number(options[OPTION_TIMEOUT], 1, TIMEOUT_S_MAX, &timeout_s))
         return REFUSE("--timeout needs a number of seconds from 1 to %d", TIMEOUT_S_MAX);
-    if (!options[address])
-        return REFUSE("import needs %s=HOST:PORT; see import --help", option_names[address]);
 
-    const char *list = option_parse_addresses(&arena, options[address]);
-    if (!list)
+    const char *list = options[address] ? option_parse_addresses(&arena, options[address]) : NULL;
+    if (options[address] && !list)
         return REFUSE("%s needs HOST:PORT, or several with commas", option_names[address]);
 
     *out = (struct import_side){
         .name = name, .option = option_names[address], .address = list, .timeout_ms = timeout_s * 1000};
-    return !options[config] || client_file_read(&arena, out, options[config]);
+    if (options[config] && !client_file_read(&arena, out, options[config]))
+        return false;
+
+    if (!out->address && address == OPTION_FROM)
+        return REFUSE("import needs %s=HOST:PORT; see import --help", option_names[address]);
+    if (!out->address)
+        out->address = local_broker_address();
+    return out->address != NULL;
 }
 
 static bool open_state(struct import_job *job, enum state_access access) {
@@ -179,6 +186,11 @@ int main(int argc, char **argv) {
     standard_streams_open();
     crash_setup();
     arena_init(&arena, NULL, 0, SIZE_MAX);
+
+    if (argc > 1 && local_broker_take(argv[1])) {
+        argc--;
+        argv++;
+    }
 
     int code = WRONG_USE;
     if (argc > 1 && strcmp(argv[1], "topics") == 0)

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/arena.h"
+#include "cli/client/local_broker.h"
 
 #define PROGRAM_NAME "iggy-gateway-kafka-import" /* in the folder of this program */
 
@@ -53,38 +54,38 @@ static int start_program(struct arena *a, char **argv) {
                          argv[0], strerror(errno));
 }
 
+/* The first argument for that program. NULL: no memory. */
+static char *local_broker_argument(struct arena *a, struct address own, const char *problem) {
+    char text[ADDRESS_TEXT_BYTES];
+    if (own.port == 0)
+        return (char *)arena_printf(a, LOCAL_BROKER_UNKNOWN "%s", problem).ptr;
+
+    address_print(own.host, own.port, text, sizeof text);
+    return (char *)arena_printf(a, LOCAL_BROKER_AT "%s", text).ptr;
+}
+
 /* ---- import ---- */
 
-static int start_import(struct arena *a, const char *const *values) {
-    char *argv[ARGUMENTS_COUNT + 2] = {0};
-    for (int i = 0, count = 1; i < ARGUMENTS_COUNT; i++) {
-        if (!values[i])
-            continue;
+static int start_import(struct arena *a, struct address own, const char *const *values) {
+    char *argv[ARGUMENTS_COUNT + 3] = {0};
+    argv[1] = local_broker_argument(a, own, "the server's settings have no fixed port; give --to=HOST:PORT");
 
-        argv[count] = (char *)arena_printf(a, "%s=%s", import_command.options[i].name, values[i]).ptr;
-        if (!argv[count++])
-            return commands_fail(EXIT_FAILURE, "%s", status_text(ST_NO_MEMORY));
-    }
-    return start_program(a, argv);
+    int count = 2;
+    for (int i = 0; i < ARGUMENTS_COUNT && argv[count - 1]; i++)
+        if (values[i])
+            argv[count++] = (char *)arena_printf(a, "%s=%s", import_command.options[i].name, values[i]).ptr;
+    return argv[count - 1] ? start_program(a, argv)
+                           : commands_fail(EXIT_FAILURE, "%s", status_text(ST_NO_MEMORY));
 }
 
 static int run(const struct config *config, const struct invocation *call) {
-    const char *values[COMMAND_OPTIONS_MAX];
-    char target[ADDRESS_TEXT_BYTES];
-    memcpy(values, call->options, sizeof values);
-
-    if (!values[ARGUMENT_TO] && !values[ARGUMENT_TRANSLATE]) {
-        const struct address own = own_listener(config, values[ARGUMENT_TO_CONFIG] != NULL);
-        if (own.port == 0)
-            return commands_fail(EXIT_USAGE, "the server's settings have no fixed port; give --to=HOST:PORT");
-
-        address_print(own.host, own.port, target, sizeof target);
-        values[ARGUMENT_TO] = target;
-    }
+    const bool may_be_local = !call->options[ARGUMENT_TO] && !call->options[ARGUMENT_TRANSLATE];
+    const struct address own =
+        may_be_local ? own_listener(config, call->options[ARGUMENT_TO_CONFIG] != NULL) : (struct address){0};
 
     struct arena arena;
     arena_init(&arena, NULL, 0, SIZE_MAX);
-    const int code = start_import(&arena, values);
+    const int code = start_import(&arena, own, call->options);
     arena_release(&arena);
     return code;
 }
@@ -116,48 +117,42 @@ static bool has_option(char **words, const char *name) {
     return false;
 }
 
-/* The address of a broker with this environment. Returns an exit code. */
-static int find_local_broker(bool has_properties, char out[ADDRESS_TEXT_BYTES]) {
+/* local_broker_argument for a broker with this environment. */
+static char *find_local_broker(struct arena *a, bool has_properties) {
     static struct config_report report;
     static struct config config;
     char *no_options[] = {"iggy-gateway-kafka", NULL};
     const enum status st = config_load(no_options, environ, &config, &report);
 
     const struct address own = st ? (struct address){0} : own_listener(&config, has_properties);
-    if (own.port > 0)
-        address_print(own.host, own.port, out, ADDRESS_TEXT_BYTES);
-    else
-        commands_fail(EXIT_USAGE,
-                      "give --bootstrap-server=HOST:PORT, because the local broker's is unknown: %s",
-                      !st            ? "its port is not fixed"
-                      : report.count ? report.lines[0]
-                                     : status_text(st));
+    const char *reason = !st ? "its port is not fixed" : report.count ? report.lines[0] : status_text(st);
+    const char *problem =
+        arena_printf(a, "give --bootstrap-server=HOST:PORT, because the local broker's is unknown: %s",
+                     reason)
+            .ptr;
+    char *argument = problem ? local_broker_argument(a, own, problem) : NULL;
 
     config_release(&config);
-    return own.port > 0 ? 0 : EXIT_USAGE;
+    return argument;
 }
 
 /* With an address the settings are not read, so the variables of a client's container cannot fail the command. */
 static int run_tool(char **words) {
-    char local[ADDRESS_TEXT_BYTES] = "";
-    if (!has_option(words, "-bootstrap-server") &&
-        find_local_broker(has_option(words, "-command-config"), local))
-        return EXIT_USAGE;
-
     size_t count = 0;
     while (words[count])
         count++;
 
-    char *const last[] = {local[0] ? "--bootstrap-server" : NULL, local, NULL};
     struct arena arena;
     arena_init(&arena, NULL, 0, SIZE_MAX);
-    char **argv = arena_take_array(&arena, char *, 1 + count + COUNT_OF(last));
-    if (!argv)
-        return commands_fail(EXIT_FAILURE, "%s", status_text(ST_NO_MEMORY));
+    const size_t first = has_option(words, "-bootstrap-server") ? 1 : 2;
+    char **argv = arena_take_array(&arena, char *, first + count + 1);
+    if (argv) {
+        argv[1] = first == 2 ? find_local_broker(&arena, has_option(words, "-command-config")) : NULL;
+        memcpy(argv + first, words, (count + 1) * sizeof *words);
+    }
 
-    memcpy(argv + 1, words, count * sizeof *words);
-    memcpy(argv + 1 + count, last, sizeof last);
-    const int code = start_program(&arena, argv);
+    const int code = argv && argv[1] ? start_program(&arena, argv)
+                                     : commands_fail(EXIT_FAILURE, "%s", status_text(ST_NO_MEMORY));
     arena_release(&arena);
     return code;
 }

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "cli/client/client_file.h"
+#include "cli/client/local_broker.h"
 #include "cli/client/option_values.h"
 
 #define WRONG_USE      2
@@ -69,9 +70,13 @@ void tool_connect(struct admin_tool *t) {
                                    .address = address ? option_parse_addresses(&t->arena, address) : NULL,
                                    .timeout_ms = timeout_ms,
                                    .client_id = TOOL_TEXT(t, "iggy-gateway-kafka-%s", t->command)};
-    if (!t->side.address)
+    if (address && !t->side.address)
         tool_refuse(t, "--bootstrap-server needs HOST:PORT, or several with commas");
     if (file && !client_file_read(&t->arena, &t->side, file))
+        _exit(WRONG_USE);
+    if (!t->side.address)
+        t->side.address = local_broker_address();
+    if (!t->side.address)
         _exit(WRONG_USE);
 
     const int64_t deadline_ms = clock_ms() + timeout_ms;

@@ -21,7 +21,7 @@
 /* The functions that take it return NULL, or a problem. */
 struct client_file {
     struct arena *arena;
-    const struct import_side *side;
+    struct import_side *side;
     struct setting_list given;     /* by properties_read */
     struct backend_setting *items; /* for librdkafka */
     int32_t count;
@@ -182,6 +182,11 @@ static const char *read_settings(struct client_file *f, const char *path) {
         problem = properties_read(f->arena, &context, text, &properties);
     if (problem)
         return problem;
+
+    if (!f->side->address && properties.address_problem)
+        return properties.address_problem;
+    if (!f->side->address)
+        f->side->address = properties.address;
 
     for (int32_t i = 0; i < properties.notes.count; i++) {
         const struct backend_setting note = properties.notes.items[i];

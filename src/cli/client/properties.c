@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "cli/client/cert_store.h"
+#include "cli/client/option_values.h"
 #include "cli/client/properties_variables.h"
 #include "cli/client/report.h"
 
@@ -230,6 +231,39 @@ static const char *resolve_variables(struct properties_result *r, const struct p
     return NULL;
 }
 
+/* Whether the key names brokers, but in another form: spring.kafka.bootstrap-servers, KAFKA_BOOTSTRAP_SERVERS. */
+static bool resembles_address(struct arena *a, struct str key) {
+    char *plain = (char *)needed_text(a, key.ptr).ptr;
+    for (char *c = plain; *c; c++)
+        *c = (char)(*c == '-' || *c == '_' ? '.' : tolower((unsigned char)*c));
+    return strstr(plain, "bootstrap.server") || strstr(plain, "broker.list");
+}
+
+/* Its problem is no error of the file, because an option can name the broker. */
+static void read_address(struct arena *a, const struct properties_context *context, struct setting_list all,
+                         struct client_properties *out) {
+    const struct str servers = setting_value(all, STR("bootstrap.servers"));
+    const struct str alias = setting_value(all, STR("metadata.broker.list"));
+    const struct str value = servers.len >= 0 ? servers : alias;
+
+    if (servers.len >= 0 && alias.len >= 0 && !str_equal(servers, alias)) {
+        out->address_problem = "bootstrap.servers and metadata.broker.list differ";
+    } else if (value.len >= 0) {
+        const struct resolved_value resolved = properties_resolve(a, context, all, value);
+        out->address = resolved.problem ? NULL : option_parse_addresses(a, resolved.value.ptr);
+        if (resolved.problem)
+            out->address_problem =
+                needed((char *)arena_printf(a, "bootstrap.servers: %s", resolved.problem).ptr);
+        else if (!out->address)
+            out->address_problem = "bootstrap.servers needs HOST:PORT, or several with commas";
+    }
+
+    for (int32_t i = 0; value.len < 0 && i < all.count; i++)
+        if (resembles_address(a, all.items[i].key))
+            out->address_problem = "the key of the broker's address must be exactly bootstrap.servers";
+    assert(!out->address || !out->address_problem);
+}
+
 const char *properties_read(struct arena *a, const struct properties_context *context, struct str text,
                             struct client_properties *out) {
     if (text.len > PROPERTIES_BYTES_MAX || memchr(text.ptr, '\0', (size_t)text.len))
@@ -251,7 +285,10 @@ const char *properties_read(struct arena *a, const struct properties_context *co
         problem = translate(&r, all, all.items[i]);
     assert(r.count <= all.count + 1 && r.notes_count <= all.count);
 
-    if (!problem)
-        *out = (struct client_properties){{r.items, r.count}, {r.notes, r.notes_count}};
-    return problem;
+    if (problem)
+        return problem;
+
+    *out = (struct client_properties){.settings = {r.items, r.count}, .notes = {r.notes, r.notes_count}};
+    read_address(a, context, all, out);
+    return NULL;
 }

@@ -17,7 +17,9 @@ struct properties_context {
 /* Terminated texts in the arena. */
 struct client_properties {
     struct setting_list settings;
-    struct setting_list notes; /* a key, and how its effect differs from what the file suggests */
+    struct setting_list notes;   /* a key, and how its effect differs from what the file suggests */
+    const char *address;         /* bootstrap.servers, as option_parse_addresses returns it; NULL: none */
+    const char *address_problem; /* why the broker that the file names cannot be used; or NULL */
 };
 
 /*

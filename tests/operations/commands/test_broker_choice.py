@@ -1,0 +1,89 @@
+"""A command uses the broker of its option, then that of its client file, and only then the local one."""
+
+import subprocess
+
+import pytest
+
+from tests.support.asks import connect, write
+from tests.support.builds import binary
+from tests.support.deployment import deployment
+from tests.support.kwire import mktopic
+from tests.support.server import environment
+
+pytestmark = pytest.mark.build("asan")
+
+PROVIDER = "config.providers=env\nconfig.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider\n"
+
+
+def broker_with(topic):
+    with deployment("embedded") as server:
+        with connect(server) as conn:
+            assert mktopic(conn, topic) == 0
+            write(conn, topic, [b"tea"])
+        yield server
+
+
+@pytest.fixture(scope="module")
+def local():
+    yield from broker_with("of-local")
+
+
+@pytest.fixture(scope="module")
+def staging():
+    yield from broker_with("of-staging")
+
+
+@pytest.fixture
+def run(local, staging, tmp_path):
+    """The client file is `file` in the command's directory. STAGING in its text stands for that address."""
+
+    def one(line, text, code=0, bind_addr=local.bootstrap):
+        (tmp_path / "file").write_text(text.replace("STAGING", staging.bootstrap))
+        variables = environment({"BIND_ADDR": bind_addr}) | {"BROKERS": staging.bootstrap}
+        done = subprocess.run([binary(), *line.split()], cwd=tmp_path, env=variables, capture_output=True, text=True, timeout=120, check=False)
+        assert done.returncode == code, done
+        return done
+
+    return one
+
+
+@pytest.mark.parametrize("text", ["bootstrap.servers=STAGING", "metadata.broker.list = PLAINTEXT://STAGING", PROVIDER + "bootstrap.servers=${env:BROKERS}"])
+def test_the_client_file_wins_over_the_local_broker(run, text):
+    assert run("topics --list --command-config file", text).stdout == "of-staging\n"
+
+
+def test_the_client_file_needs_no_valid_local_settings(run):
+    assert run("topics --list --command-config file", "bootstrap.servers=STAGING", bind_addr="wrong").stdout == "of-staging\n"
+
+
+def test_a_file_without_an_address_means_the_local_broker(run):
+    assert run("topics --list --command-config file", "client.id=admin").stdout == "of-local\n"
+
+
+@pytest.mark.parametrize("text", ["bootstrap.servers=STAGING", PROVIDER + "bootstrap.servers=${env:NOT_SET}"])
+def test_the_option_wins_over_the_client_file(run, local, text):
+    assert run(f"topics --list --command-config file --bootstrap-server {local.bootstrap}", text).stdout == "of-local\n"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "bootstrap.servers=",
+        "bootstrap.servers=staging",
+        PROVIDER + "bootstrap.servers=${env:NOT_SET}",
+        "bootstrap.servers=STAGING\nmetadata.broker.list=localhost:1",
+        "spring.kafka.bootstrap-servers=STAGING",
+        "KAFKA_BOOTSTRAP_SERVERS=STAGING",
+    ],
+)
+def test_an_address_that_cannot_be_used_stops_the_command(run, text):
+    assert "bootstrap.servers" in run("topics --delete --topic of-local --command-config file", text, code=2).stderr
+    assert run("topics --list", "").stdout == "of-local\n"
+
+
+def test_import_copies_to_the_broker_of_its_client_file(run, staging, deploy):
+    target = deploy("embedded")
+    run(f"import --from={staging.bootstrap} --to-config=file", f"bootstrap.servers={target.bootstrap}")
+
+    assert run(f"topics --list --bootstrap-server {target.bootstrap}", "").stdout == "of-staging\n"
+    assert run("topics --list", "").stdout == "of-local\n"
