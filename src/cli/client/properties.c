@@ -231,12 +231,28 @@ static const char *resolve_variables(struct properties_result *r, const struct p
     return NULL;
 }
 
-/* Whether the key names brokers, but in another form: spring.kafka.bootstrap-servers, KAFKA_BOOTSTRAP_SERVERS. */
-static bool resembles_address(struct arena *a, struct str key) {
-    char *plain = (char *)needed_text(a, key.ptr).ptr;
-    for (char *c = plain; *c; c++)
-        *c = (char)(*c == '-' || *c == '_' ? '.' : tolower((unsigned char)*c));
-    return strstr(plain, "bootstrap.server") || strstr(plain, "broker.list");
+/* In lower case, and without all other characters. */
+static const char *letters_of(struct arena *a, struct str text) {
+    char *letters = NEEDED_ARRAY(a, char, text.len + 1);
+    int32_t len = 0;
+    for (int32_t i = 0; i < text.len; i++)
+        if (isalpha((unsigned char)text.ptr[i]))
+            letters[len++] = (char)tolower((unsigned char)text.ptr[i]);
+
+    letters[len] = '\0';
+    return letters;
+}
+
+/* Whether the line names brokers in another form: spring.kafka.bootstrap-servers, export KAFKA_BROKERS, JSON. */
+static bool resembles_address(struct arena *a, struct backend_setting s) {
+    const char *key = letters_of(a, s.key), *value = letters_of(a, s.value);
+    return strstr(key, "bootstrapserver") || strstr(key, "brokerlist") || strstr(key, "brokers") ||
+           strstr(value, "bootstrapserver") || strstr(value, "brokerlist") || strstr(value, "kafkabrokers");
+}
+
+/* An empty host would mean localhost. */
+static bool has_empty_host(const char *list) {
+    return list[0] == ':' || strstr(list, ",:") || strstr(list, " :") || strstr(list, "/:");
 }
 
 /* Its problem is no error of the file, because an option can name the broker. */
@@ -250,7 +266,9 @@ static void read_address(struct arena *a, const struct properties_context *conte
         out->address_problem = "bootstrap.servers and metadata.broker.list differ";
     } else if (value.len >= 0) {
         const struct resolved_value resolved = properties_resolve(a, context, all, value);
-        out->address = resolved.problem ? NULL : option_parse_addresses(a, resolved.value.ptr);
+        out->address = resolved.problem || (strstr(value.ptr, "${") && has_empty_host(resolved.value.ptr))
+                           ? NULL
+                           : option_parse_addresses(a, resolved.value.ptr);
         if (resolved.problem)
             out->address_problem =
                 needed((char *)arena_printf(a, "bootstrap.servers: %s", resolved.problem).ptr);
@@ -259,7 +277,7 @@ static void read_address(struct arena *a, const struct properties_context *conte
     }
 
     for (int32_t i = 0; value.len < 0 && i < all.count; i++)
-        if (resembles_address(a, all.items[i].key))
+        if (resembles_address(a, all.items[i]))
             out->address_problem = "the key of the broker's address must be exactly bootstrap.servers";
     assert(!out->address || !out->address_problem);
 }

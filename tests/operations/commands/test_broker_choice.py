@@ -39,7 +39,7 @@ def run(local, staging, tmp_path):
 
     def one(line, text, code=0, bind_addr=local.bootstrap):
         (tmp_path / "file").write_text(text.replace("STAGING", staging.bootstrap))
-        variables = environment({"BIND_ADDR": bind_addr}) | {"BROKERS": staging.bootstrap}
+        variables = environment({"BIND_ADDR": bind_addr}) | {"BROKERS": staging.bootstrap, "EMPTY": ""}
         done = subprocess.run([binary(), *line.split()], cwd=tmp_path, env=variables, capture_output=True, text=True, timeout=120, check=False)
         assert done.returncode == code, done
         return done
@@ -73,7 +73,11 @@ def test_the_option_wins_over_the_client_file(run, local, text):
         PROVIDER + "bootstrap.servers=${env:NOT_SET}",
         "bootstrap.servers=STAGING\nmetadata.broker.list=localhost:1",
         "spring.kafka.bootstrap-servers=STAGING",
-        "KAFKA_BOOTSTRAP_SERVERS=STAGING",
+        "export KAFKA_BOOTSTRAP_SERVERS=STAGING",
+        "KAFKA_BROKERS=STAGING",
+        "BootstrapServers=STAGING",
+        '{ "bootstrap.servers": "STAGING" }',
+        PROVIDER + "bootstrap.servers=${env:EMPTY}:1",
     ],
 )
 def test_an_address_that_cannot_be_used_stops_the_command(run, text):
