@@ -5,7 +5,7 @@
 #include "config/config.h"
 
 #define EXIT_USAGE          2 /* the command line is wrong; EXIT_FAILURE: the work failed */
-#define COMMAND_OPTIONS_MAX 28
+#define COMMAND_OPTIONS_MAX 32
 
 struct invocation;
 

@@ -105,7 +105,7 @@ const struct app_command import_command = {
     .run = run,
 };
 
-/* ---- topics and groups ---- */
+/* ---- the commands with the syntax of Kafka's tools ---- */
 
 /* name: with one dash, since these commands take one or two. */
 static bool has_option(char **words, const char *name) {
@@ -157,6 +157,9 @@ static int run_tool(char **words) {
     return code;
 }
 
+#define TOOL_OPTION(id, name, value, actions, help) {name, value, help},
+#define TOOL_ALIAS(...)
+
 const struct app_command topics_command = {
     .name = "topics",
     .summary = "list, describe, create, alter or delete topics",
@@ -164,10 +167,9 @@ const struct app_command topics_command = {
             "Example: iggy-gateway-kafka topics --create --topic orders --partitions 3\n",
     .options =
         {
-#define COMMON_OPTION(id, name, value, actions, help) {name, value, help},
-#define TOPICS_OPTION                                 COMMON_OPTION
-#define GROUPS_OPTION(...)
-#include "cli/admin/options.def"
+#include "cli/admin/options/topics.def"
+
+#include "cli/admin/options/connection.def"
         },
     .run_words = run_tool,
 };
@@ -180,10 +182,9 @@ const struct app_command groups_command = {
             "Example: iggy-gateway-kafka groups --describe --group billing\n",
     .options =
         {
-#define COMMON_OPTION(id, name, value, actions, help) {name, value, help},
-#define GROUPS_OPTION                                 COMMON_OPTION
-#define TOPICS_OPTION(...)
-#include "cli/admin/options.def"
+#include "cli/admin/options/groups.def"
+
+#include "cli/admin/options/connection.def"
         },
     .run_words = run_tool,
 };

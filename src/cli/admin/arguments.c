@@ -10,10 +10,18 @@ static const struct {
     const char *command, *name, *value;
     int actions;
 } options[ARGS_COUNT] = {
-#define COMMON_OPTION(id, name, value, actions, help) {NULL, name, value, actions},
-#define TOPICS_OPTION(id, name, value, actions, help) {"topics", name, value, actions},
-#define GROUPS_OPTION(id, name, value, actions, help) {"groups", name, value, actions},
-#include "cli/admin/options.def"
+#define TOOL_OPTION(id, name, value, actions, help) {TOOL_COMMAND, name, value, actions},
+#define TOOL_ALIAS(...)
+#include "cli/admin/options/all.def"
+};
+
+static const struct {
+    const char *command, *name;
+    int option;
+} spellings[] = {
+#define TOOL_OPTION(id, name, ...) {TOOL_COMMAND, name, ARG_##id},
+#define TOOL_ALIAS(id, name)       {TOOL_COMMAND, name, ARG_##id},
+#include "cli/admin/options/all.def"
 };
 
 const char *admin_option_name(enum admin_option option) {
@@ -48,30 +56,40 @@ static int find_option(const char *command, const char *word) {
     word += word[1] == '-' ? 2 : 1;
     const struct str name = {word, (int32_t)strcspn(word, "=")};
 
-    for (int i = 0; i < ARGS_COUNT; i++)
-        if (str_equal(name, str_of(options[i].name + 2)) &&
-            (!options[i].command || strcmp(options[i].command, command) == 0))
-            return i;
+    for (size_t i = 0; i < COUNT_OF(spellings); i++)
+        if (str_equal(name, str_of(spellings[i].name + 2)) &&
+            (!spellings[i].command || strcmp(spellings[i].command, command) == 0))
+            return spellings[i].option;
     return -1;
 }
 
-static const char *take_action(struct arena *a, struct admin_arguments *args) {
-    if (admin_arguments_count(args, ARG_TOPICS_LIST, ARG_GROUPS_DELETE) != 1)
-        return "give exactly one action, such as --list or --describe";
+static const char *take_action(struct arena *a, const char *command, struct admin_arguments *args) {
+    const char *choices = NULL;
+    int action = 0, given_count = 0;
+    for (int i = 0; i < ARGS_COUNT; i++) {
+        if (!(options[i].actions & IS_ACTION) || strcmp(options[i].command, command) != 0)
+            continue;
 
-    int action = ARG_TOPICS_LIST;
-    while (!args->value[action])
-        action++;
-    args->action = (enum admin_action)options[action].actions;
+        choices = choices ? MISTAKE(a, "%s, %s", choices, options[i].name) : options[i].name;
+        action = args->value[i] ? i : action;
+        given_count += args->value[i] != NULL;
+    }
+
+    args->action = DO_ANY;
+    if (!choices)
+        return NULL;
+    if (given_count != 1)
+        return MISTAKE(a, "give exactly one action: %s", choices);
+    args->action = (enum admin_action)(options[action].actions & DO_ANY);
 
     if (args->value[ARG_CONFIG] && args->action != DO_CREATE)
         return MISTAKE(a, "--config cannot be used with %s. %s", options[action].name,
                        strchr(args->value[ARG_CONFIG], '=')
-                           ? "Change a topic's settings with kafka-configs.sh"
+                           ? "Change a topic's settings with iggy-gateway-kafka configs --alter"
                            : ADMIN_NO_SETTINGS_FILE);
 
     for (int i = 0; i < ARGS_COUNT; i++)
-        if (args->value[i] && !(options[i].actions & options[action].actions))
+        if (args->value[i] && !(options[i].actions & (int)args->action))
             return MISTAKE(a, "%s cannot be used with %s", options[i].name, options[action].name);
 
     /* Kafka's tools ignore such words, even in "--execute false". */
@@ -111,5 +129,5 @@ const char *admin_arguments_read(struct arena *a, const char *command, char *con
             out->values[i].items = NEEDED_ARRAY(a, const char *, words_count);
         out->value[i] = out->values[i].items[out->values[i].count++] = value;
     }
-    return take_action(a, out);
+    return take_action(a, command, out);
 }

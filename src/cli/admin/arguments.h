@@ -1,4 +1,4 @@
-/* The command line of topics or groups, in the syntax of Kafka's tools. */
+/* A command line in the syntax of Kafka's tools. */
 #ifndef CLI_ADMIN_ARGUMENTS_H
 #define CLI_ADMIN_ARGUMENTS_H
 
@@ -12,15 +12,15 @@ enum admin_action {
     DO_DELETE = 1 << 4,
     DO_RESET = 1 << 5,
     DO_ANY = (1 << 6) - 1,
+    IS_ACTION = 1 << 6,
 };
 
 #define ADMIN_NO_SETTINGS_FILE "Give --bootstrap-server instead of the broker's settings file"
 
 enum admin_option {
-#define COMMON_OPTION(id, ...) ARG_##id,
-#define TOPICS_OPTION          COMMON_OPTION
-#define GROUPS_OPTION          COMMON_OPTION
-#include "cli/admin/options.def"
+#define TOOL_OPTION(id, ...) ARG_##id,
+#define TOOL_ALIAS(...)
+#include "cli/admin/options/all.def"
     ARGS_COUNT
 };
 
@@ -31,7 +31,7 @@ struct admin_names {
 };
 
 struct admin_arguments {
-    enum admin_action action;
+    enum admin_action action;              /* DO_ANY for a command without actions */
     const char *value[ARGS_COUNT];         /* NULL: not given; "": given without a value */
     struct admin_names values[ARGS_COUNT]; /* all of a repeated option */
     bool has_stray_words;                  /* which belong to no option */
@@ -41,7 +41,7 @@ struct admin_arguments {
 const char *admin_arguments_read(struct arena *a, const char *command, char *const *words,
                                  struct admin_arguments *out);
 
-/* How many of the options from first to last, in the order of options.def, are given. */
+/* How many of the options from first to last, in the order of their table, are given. */
 int admin_arguments_count(const struct admin_arguments *args, enum admin_option first,
                           enum admin_option last);
 
