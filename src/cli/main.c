@@ -18,6 +18,7 @@
 #include "cli/client/local_broker.h"
 #include "cli/client/option_values.h"
 #include "cli/import/job/job.h"
+#include "cli/restore/restore_tool.h"
 
 #define WRONG_USE     2
 #define TIMEOUT_S     60
@@ -197,6 +198,8 @@ int main(int argc, char **argv) {
         code = topics_tool_run(argv + 1);
     else if (argc > 1 && strcmp(argv[1], "groups") == 0)
         code = groups_tool_run(argv + 1);
+    else if (argc > 3 && strcmp(argv[1], "restore") == 0)
+        code = restore_tool_run(argv + 1);
     else if (argc > 4 && strcmp(argv[1], "with-kcat-settings") == 0)
         kcat_settings_exec(argv[2], argv[3], argv + 4);
     else if (argc > 0 && take_options(argv))

@@ -8,6 +8,7 @@
 #include "app/commands/config_print.h"
 #include "app/commands/import_command.h"
 #include "app/commands/repair_command.h"
+#include "app/commands/restore_command.h"
 #include "app/commands/user_commands.h"
 #include "base/arena.h"
 #include "config/config_impl.h"
@@ -20,6 +21,7 @@ static const struct app_command *const commands[] = {
     &users_passwd_command,
     &users_delete_command,
     &backup_command,
+    &restore_command,
     &verify_command,
     &repair_command,
     &import_command,

@@ -64,6 +64,26 @@ static char *local_broker_argument(struct arena *a, struct address own, const ch
     return (char *)arena_printf(a, LOCAL_BROKER_AT "%s", text).ptr;
 }
 
+int import_program_exec(const struct config *config, bool has_properties, char *const *words) {
+    size_t count = 0;
+    while (words[count])
+        count++;
+
+    struct arena arena;
+    arena_init(&arena, NULL, 0, SIZE_MAX);
+    char **argv = arena_take_array(&arena, char *, count + 3);
+    if (argv) {
+        argv[1] = local_broker_argument(&arena, own_listener(config, has_properties),
+                                        "give --bootstrap-server=HOST:PORT: the broker's port is not fixed");
+        memcpy(argv + 2, words, count * sizeof *words);
+    }
+
+    const int code = argv && argv[1] ? start_program(&arena, argv)
+                                     : commands_fail(EXIT_FAILURE, "%s", status_text(ST_NO_MEMORY));
+    arena_release(&arena);
+    return code;
+}
+
 /* ---- import ---- */
 
 static int start_import(struct arena *a, struct address own, const char *const *values) {

@@ -118,7 +118,7 @@ bool retention_make_room(struct import_run *r, struct import_part *p) {
     struct import_topic *t = p->topic;
     const int64_t limit = settings_size_limit(&t->own_rules), counted = p->size.end - p->source.start;
     save(r, p);
-    if (p->is_stopped || limit == INT64_MAX)
+    if (p->is_stopped || limit == INT64_MAX || r->job->restored_settings)
         return true;
 
     /* The first records give the warning, but only counted bytes raise the limit. */

@@ -32,6 +32,12 @@ struct import_job {
     const struct name_pattern *topics, *groups, *excluded_topics, *excluded_groups;
     const struct name_pattern *accepted_gaps, *replaced_times;
 
+    /*
+     * Set by the restore of a topic, and otherwise NULL. The topics get exactly these settings as their own,
+     * and the caller prints the result.
+     */
+    const struct setting_list *restored_settings;
+
     const char *state_path;
     struct import_state *state;
 

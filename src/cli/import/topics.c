@@ -86,7 +86,9 @@ bool topics_describe(struct import_run *r) {
     for (const struct topic_errand *e = source.items; e < source.items + source.count; e++) {
         struct import_topic *t = e->topic;
         t->source_rules = settings_rules(e->effective);
-        t->carried = t->wanted = settings_with_time_limit(&r->arena, e->carried, &t->source_rules);
+        t->carried = t->wanted = r->job->restored_settings
+                                     ? *r->job->restored_settings
+                                     : settings_with_time_limit(&r->arena, e->carried, &t->source_rules);
     }
     for (const struct topic_errand *e = target.items; e < target.items + target.count; e++) {
         struct import_topic *t = e->topic;
@@ -185,7 +187,8 @@ static bool apply_settings(struct import_run *r, struct topic_errands *e) {
     for (const struct topic_errand *item = e->items; item < e->items + e->count; item++) {
         set_effective(r, item->topic, item->effective);
         set_effective(r, item->topic, item->topic->own);
-        setting_changes_note_stricter(r, item->topic);
+        if (!r->job->restored_settings)
+            setting_changes_note_stricter(r, item->topic);
     }
     return true;
 }

@@ -43,6 +43,7 @@ struct folder_walk {
     struct walk_commit *commits; /* owned; by topic and partition */
     int32_t commits_count, commits_room;
     int64_t total_bytes;
+    struct topic_number selected; /* with call->selection */
 
     /* The place of the walk. */
     const struct catalog_topic *topic;
@@ -96,6 +97,13 @@ int64_t walk_committed_end(const struct folder_walk *w);
 
 enum status walk_journal(struct folder_walk *w) MUST_USE;
 enum status walk_partition(struct folder_walk *w) MUST_USE;
+
+/* ---- walk_selection.c ---- */
+
+/* Find the topic of call->selection, if any, and clear the faults that w->list has for other topics. */
+enum status walk_select(struct folder_walk *w) MUST_USE;
+
+bool walk_skips(const struct folder_walk *w, const struct catalog_topic *topic);
 
 /* ---- walk_strays.c ---- */
 

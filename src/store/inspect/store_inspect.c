@@ -39,6 +39,8 @@ static enum status measure_topic(void *walk, const struct catalog_topic *topic) 
     struct folder_walk *w = walk;
     if (topic->partitions_count > STORE_PARTS_MAX)
         return ST_CORRUPT;
+    if (walk_skips(w, topic))
+        return ST_OK;
 
     for (int32_t i = 0; i < topic->partitions_count; i++) {
         go_to(w, topic, i);
@@ -49,6 +51,9 @@ static enum status measure_topic(void *walk, const struct catalog_topic *topic) 
 
 static enum status walk_topic(void *walk, const struct catalog_topic *topic) {
     struct folder_walk *w = walk;
+    if (walk_skips(w, topic))
+        return ST_OK;
+
     w->call->topics_count++;
     w->call->partitions_count += topic->partitions_count;
 
@@ -121,6 +126,8 @@ static enum status walk_all(struct folder_walk *w) {
     if (!st)
         st = walk_failed(w, backup_list_check(w->dir_fd, &w->catalog, &w->list), BACKUP_LIST_FILE);
     walk_check_list(w);
+    if (!st)
+        st = walk_select(w);
     if (!st)
         st = walk_listed_files(w);
     if (!st)

@@ -16,10 +16,22 @@ struct store_user;
 /* Write a Kafka batch without records for `count` offsets, always with the same bytes. ST_NO_MEMORY. */
 typedef enum status store_gap_fn(int64_t offset, int32_t count, uint8_t out[STORE_GAP_BYTES]);
 
+/* The one topic that a backup checks and copies. The copy's other topics are empty. Texts are borrowed. */
+struct store_selection {
+    const char *topic, *stream;
+    const char *literal_stream; /* replaces stream if the catalog has it; may be NULL */
+
+    /* Results; the caller zeroes them. */
+    bool is_missing;        /* with ST_NOT_FOUND: the stream lacks the topic */
+    char other_stream[256]; /* then one that has it; or empty */
+    bool keeps_all;         /* the topic has the setting server.keeps.all */
+};
+
 /* The arguments and results of one call. The callbacks run in the caller's thread. */
 struct store_inspection {
     const char *data_dir;
     int32_t files_max; /* segments of a partition that may be kept open */
+    struct store_selection *selection; /* only for store_backup; NULL: all topics */
     void *user;
     void (*progress)(void *user, int64_t done_bytes, int64_t total_bytes); /* the total is an estimate */
 

@@ -127,7 +127,8 @@ int job_run(struct import_job *job) {
     report_end_progress();
 
     if (import_is_interrupted && (!r.is_complete || job->mode == IMPORT_FOLLOW))
-        run_fail(&r, "interrupted%s", job_writes(job) ? "; the same command goes on from here" : "");
+        run_fail(&r, "interrupted%s",
+                 job_writes(job) && !job->restored_settings ? "; the same command goes on from here" : "");
 
     /* Without an answer of both sides, the target may be another cluster than that of the state file. */
     if (job_writes(job) && job->has_answered)
@@ -145,7 +146,7 @@ int job_run(struct import_job *job) {
 
     if (job->is_json)
         table_json_print(&table, &verdict);
-    else if (job->has_answered)
+    else if (job->has_answered && !job->restored_settings)
         summary_print(&r, &table, &verdict);
 
     run_release(&r);

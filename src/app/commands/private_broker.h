@@ -1,0 +1,36 @@
+/*
+ * A broker in a child process, which serves a temporary copy of a data directory to its parent alone: on a
+ * loopback port, to one user with a random password. It deletes no record, and dies with its parent.
+ * Main thread, before there are others.
+ */
+#ifndef APP_COMMANDS_PRIVATE_BROKER_H
+#define APP_COMMANDS_PRIVATE_BROKER_H
+
+#include <sys/types.h>
+
+#include "config/config.h"
+
+struct private_broker {
+    pid_t pid;  /* 0: it does not run */
+    int dir_fd; /* borrowed */
+};
+
+/*
+ * Returns when the broker accepts clients. False: the cause has been printed.
+ * config       the main broker's; only what affects reading is taken from it
+ * data_dir     the copy; its users are replaced
+ * dir_fd       a private directory, for the broker's log and the client file
+ * client_file  gets the properties with which a client connects
+ */
+bool private_broker_start(struct private_broker *b, const struct config *config, const char *data_dir,
+                          int dir_fd, const char *client_file) MUST_USE;
+
+/* Whether the broker has ended by itself. Then its log has been printed. */
+bool private_broker_has_ended(struct private_broker *b);
+
+/* Kills the broker, and waits for it. Takes a zeroed one. */
+void private_broker_stop(struct private_broker *b);
+
+/* A child that is killed when this process ends. Returns as fork. */
+pid_t process_fork_bound(void);
+#endif

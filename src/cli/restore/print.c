@@ -1,0 +1,164 @@
+/* The plan, on stdout. */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "cli/import/group_calls.h"
+#include "cli/restore/plan.h"
+#include "cli/restore/restore_files.h"
+
+static const char *number(struct restore_plan *p, int64_t value) {
+    return TOOL_TEXT(&p->tool, "%" PRId64, value);
+}
+
+/* "0-41" for the offsets from start to before end. */
+static const char *span_text(struct restore_plan *p, int64_t start, int64_t end) {
+    return start < end ? TOOL_TEXT(&p->tool, "%" PRId64 "-%" PRId64, start, end - 1) : "empty";
+}
+
+/* A table leaves out empty rows and columns by itself, but not its heading. */
+static void print_table(const struct tool_table *table) {
+    if (table->first == table->last)
+        return;
+
+    tool_table_print(table);
+    putchar('\n');
+}
+
+static void print_partitions(struct restore_plan *p) {
+    const struct import_topic *saved = &p->backup.topic, *now = &p->broker.topic;
+    struct tool_table table = {0};
+    TOOL_ROW(&p->tool, &table, "PARTITION", "OFFSETS-NOW", "IN-BACKUP", "RESTORED");
+
+    for (int32_t i = 0; i < saved->parts_count || i < now->parts_count; i++) {
+        const bool is_saved = i < saved->parts_count;
+        TOOL_ROW(&p->tool, &table, number(p, i),
+                 i < now->parts_count ? span_text(p, now->parts[i].target.start, now->parts[i].target.end) : "-",
+                 is_saved ? span_text(p, saved->parts[i].source.start, saved->parts[i].source.end) : "-",
+                 is_saved ? span_text(p, 0, p->tallies[i].records_count) : "-");
+    }
+    print_table(&table);
+}
+
+/* A topic's own value, or else the default that it follows. */
+static const char *setting_text(struct restore_plan *p, struct setting_list own, struct setting_list effective,
+                                struct str key) {
+    const struct str value = setting_value(own, key), inherited = setting_value(effective, key);
+    if (value.len >= 0)
+        return TOOL_TEXT(&p->tool, "%.*s", value.len, value.ptr);
+    return inherited.len >= 0 ? TOOL_TEXT(&p->tool, "default (%.*s)", inherited.len, inherited.ptr) : "default";
+}
+
+static void print_settings(struct restore_plan *p) {
+    const struct import_topic *now = &p->broker.topic;
+    struct arena *a = &p->tool.arena;
+    const struct setting_list all = settings_with_all(a, settings_with_all(a, p->retention, p->own), now->own);
+    const struct setting_list sorted = settings_parse(a, settings_text(a, all));
+    struct tool_table table = {0};
+    TOOL_ROW(&p->tool, &table, "SETTING", "NOW", "RESTORED");
+
+    for (const struct backend_setting *s = sorted.items; s < sorted.items + sorted.count; s++)
+        TOOL_ROW(&p->tool, &table, TOOL_TEXT(&p->tool, "%.*s", s->key.len, s->key.ptr),
+                 now->parts_count > 0 ? setting_text(p, now->own, now->effective, s->key) : "-",
+                 setting_text(p, p->own, p->retention, s->key));
+    print_table(&table);
+}
+
+/* NULL: none. Calls with one cursor must come in the order of the partitions. */
+static const struct group_position *position_at(const struct moved_group *g, int32_t index, int32_t *cursor) {
+    const bool has_one = g && *cursor < g->positions_count && g->positions[*cursor].part->index == index;
+    return has_one ? &g->positions[(*cursor)++] : NULL;
+}
+
+/* Returns whether the group loses a committed offset. */
+static bool add_group(struct restore_plan *p, struct tool_table *table, const char *name) {
+    const struct moved_group *saved = group_names_find(p->backup.groups, name);
+    const struct moved_group *now = group_names_find(p->broker.groups, name);
+    int32_t saved_cursor = 0, now_cursor = 0;
+    bool loses = false;
+
+    for (int32_t i = 0; i < p->backup.topic.parts_count || i < p->broker.topic.parts_count; i++) {
+        const struct group_position *from = position_at(saved, i, &saved_cursor);
+        const struct group_position *replaced = position_at(now, i, &now_cursor);
+        if (from || replaced)
+            TOOL_ROW(&p->tool, table, name, number(p, i), replaced ? number(p, replaced->offset) : "-",
+                     from ? number(p, from->offset) : "-", from ? number(p, plan_restored_offset(p, from)) : "-");
+        loses |= replaced && !from;
+    }
+    return loses;
+}
+
+/* Returns whether a group loses a committed offset. */
+static bool print_groups(struct restore_plan *p) {
+    const struct group_names saved = p->backup.groups, now = p->broker.groups;
+    struct admin_names names = {NEEDED_ARRAY(&p->tool.arena, const char *, saved.count + now.count), 0};
+    for (int32_t i = 0; i < saved.count + now.count; i++) {
+        const struct moved_group *g = i < saved.count ? &saved.items[i] : &now.items[i - saved.count];
+        if (g->positions_count > 0)
+            names.items[names.count++] = g->name;
+    }
+    admin_names_sort(&names);
+
+    struct tool_table table = {0};
+    bool loses = false;
+    TOOL_ROW(&p->tool, &table, "GROUP", "PARTITION", "COMMITTED-NOW", "IN-BACKUP", "RESTORED");
+    for (int i = 0; i < names.count; i++)
+        loses |= add_group(p, &table, names.items[i]);
+
+    print_table(&table);
+    return loses;
+}
+
+static void warn_of_retention(struct restore_plan *p) {
+    const struct topic_rules rules = settings_rules(p->retention);
+    bool may_be_too_large = false;
+    for (int32_t i = 0; i < p->backup.topic.parts_count; i++)
+        may_be_too_large |= p->tallies[i].size_bytes > settings_size_limit(&rules);
+
+    if (p->expired_count > 0)
+        printf("Warning: %" PRId64 " of the %" PRId64 " records are older than retention.ms, so the broker can "
+               "delete them at once. To keep them, add --keep-expired.\n",
+               p->expired_count, p->records_count);
+    if (may_be_too_large)
+        puts("Warning: without compression, a partition is larger than retention.bytes, so the broker may delete "
+             "its oldest records at once. To keep them, add --keep-expired.");
+
+    const bool has_limits = setting_value(p->retention, STR("retention.ms")).len >= 0 &&
+                            setting_value(p->retention, STR("retention.bytes")).len >= 0;
+    if (!has_limits && rules.deletes)
+        puts("Warning: the broker does not show its default retention to this user, so restored records may "
+             "expire at once. To keep them in any case, add --keep-expired.");
+    if (rules.keys_required && access(TOOL_TEXT(&p->tool, "%s/" RESTORE_MARK_FILE, p->scratch_path), F_OK) == 0)
+        puts("Warning: the topic is from a release without compaction, and has kept all records in spite of "
+             "its cleanup.policy. The restored topic will be compacted.");
+}
+
+void plan_print(struct restore_plan *p) {
+    const struct import_topic *saved = &p->backup.topic;
+    bool shifts = false;
+    for (int32_t i = 0; i < saved->parts_count; i++)
+        shifts |= p->tallies[i].records_count != saved->parts[i].source.end;
+
+    printf("Plan: restore the topic %s from %s to the broker at %s.\n\n", p->name, p->backup_path,
+           p->job.target.address);
+    print_partitions(p);
+    print_settings(p);
+    const bool loses_offsets = print_groups(p);
+
+    printf("The backup has %" PRId64 " record%s.\n", p->records_count, p->records_count == 1 ? "" : "s");
+    if (p->broker.topic.parts_count > 0)
+        puts("The topic on the broker is deleted first. Its records and commits since the backup are lost, "
+             "and so are Iggy's permissions and consumer offsets for it. ACLs stay.");
+    else
+        puts("The broker does not have the topic, so nothing is deleted.");
+
+    if (loses_offsets)
+        puts("Warning: a group without a restored offset continues where its auto.offset.reset says.");
+    if (shifts)
+        puts("Warning: offsets shift, because the restored records are numbered from 0, without gaps. Committed "
+             "offsets shift with their records, but offsets that applications store elsewhere do not.");
+    if (p->timeless_count > 0)
+        printf("Warning: %" PRId64 " records have no usable timestamp, and may get the time of the restore.\n",
+               p->timeless_count);
+    warn_of_retention(p);
+    fflush(stdout);
+}
