@@ -97,6 +97,7 @@ int main(int argc, char **argv) {
         return st ? refuse(st, &report) : call.command->run_words(argv + 1);
     }
 
+    image.call.creates_log = call.command && call.command->creates_log;
     enum status st = image_start_load(&image, argv, call.command != NULL, &config, &report);
     if (st) {
         code = refuse(st, &report);

@@ -23,7 +23,8 @@ static enum status find_any(const char *data_dir, const char *const *names, size
 }
 
 enum status config_find_log(const char *data_dir) {
-    static const char *const names[] = {"catalog.db", "offsets.log", "topics"};
+    /* In the middle of a restore, only the last one exists. */
+    static const char *const names[] = {"catalog.db", "offsets.log", "topics", "unfinished-restore"};
     return find_any(data_dir, names, COUNT_OF(names));
 }
 

@@ -21,6 +21,7 @@
 #include "store/core/file.h"
 #include "store/offsets.h"
 #include "store/partition.h"
+#include "store/restore_switch.h"
 #include "store/rewind.h"
 #include "store/store_impl.h"
 
@@ -88,6 +89,20 @@ static enum status lock_folder(struct store *s, struct store_error *error) {
     /* The process id only improves the message above, so a full disk is no reason to fail. */
     int len = snprintf(pid, sizeof pid, "%lld\n", (long long)getpid());
     (void)!file_cut(s->lock_fd, file_write_flat(s->lock_fd, pid, (size_t)len, 0) ? 0 : len);
+    return ST_OK;
+}
+
+static enum status end_restore(const struct store *s, struct store_error *error) {
+    struct restore_outcome outcome;
+    const enum status st = restore_switch_settle(s->env.dir_fd, &outcome);
+    if (st)
+        return store_refuse(error, st,
+                            "%s: a restore was interrupted, and its files can't be exchanged: %s. Fix that and "
+                            "start again, or repeat the restore as root",
+                            s->data_dir, store_cause(st));
+
+    if (outcome.end != RESTORE_ABSENT && s->env.settings.on_restore_ended)
+        s->env.settings.on_restore_ended(s->data_dir, &outcome);
     return ST_OK;
 }
 
@@ -218,6 +233,8 @@ static enum status open_parts(struct store *s, struct store_error *error) {
         return refuse_folder(s, error, st, "can't be opened");
     s->env.reserve.dir_fd = s->env.dir_fd;
     st = lock_folder(s, error);
+    if (!st)
+        st = end_restore(s, error);
     if (!st)
         st = store_catalog_open(s, error);
     if (st || s->env.settings.catalog_only)

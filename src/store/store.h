@@ -43,6 +43,9 @@ struct store_settings {
     /* Optional. store_open calls it right after an upgrade of the catalog, and can still fail later. */
     void (*on_converted)(const char *data_dir, int64_t from_version, int64_t to_version);
 
+    /* Optional. store_open has found an interrupted restore, and has ended it. It can still fail later. */
+    void (*on_restore_ended)(const char *data_dir, const struct restore_outcome *outcome);
+
     /*
      * Optional: a file of a partition could not be opened or read, and partition_damage does not show that.
      * is_rebuilt: the file is derived from the log, so no call fails. Any thread; it must not call the store.

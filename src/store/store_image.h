@@ -9,6 +9,9 @@
 
 #define STORE_IMAGE_FILE "kafka-variables"
 
+/* Whether the directory has the marker, or gets it when a start completes an interrupted restore. */
+bool store_image_is_marked(const char *data_dir);
+
 /*
  * Creates the marker durably, and a missing directory. Call it before the log is created, so that a crash cannot
  * leave the log without it. The statuses are those of file_status.

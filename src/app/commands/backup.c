@@ -83,15 +83,17 @@ void inspection_print_totals(const struct store_inspection *work, const char *re
     putchar('\n');
 }
 
-/* Both commands; only `backup` has an operand. */
+/* Both commands. The operand is the target of `backup`, and the directory that `verify` checks. */
 static int run(const struct config *config, const struct invocation *call) {
-    const char *target = call->operand;
+    const char *target = call->command == &backup_command ? call->operand : NULL;
     struct progress_line line = {.label = target ? "Copying" : "Checking"};
     struct store_inspection work;
     const int code = inspection_prepare(config, call, &line, &work);
     if (code)
         return code;
 
+    if (!target && call->operand)
+        work.data_dir = call->operand;
     const enum status st = target ? store_backup(&work, target) : store_verify(&work);
     progress_clear(&line);
     if (st)
@@ -103,12 +105,16 @@ static int run(const struct config *config, const struct invocation *call) {
     else if (target)
         printf("The backup in %s has everything but any losses above. Keep your earlier backups.\n", target);
     if (work.has_other_owner)
-        puts("The copy has another owner than the data folder. After a restore, give it to the server's "
-             "user.");
+        puts("The copy has another owner than the data folder. `restore` corrects that.");
     if (work.damaged_count == 0)
         return EXIT_SUCCESS;
 
     fflush(stdout);
+    if (!target && call->operand)
+        return commands_fail(EXIT_FAILURE,
+                             "%s has %" PRId64 " damaged file%s. For a backup, use another one, or run `" STORE_REPAIR_COMMAND
+                             " --data-dir=COPY` on a copy. For a broker's directory, keep a new backup, stop the broker, and run `" STORE_REPAIR_COMMAND "`",
+                             work.data_dir, work.damaged_count, plural(work.damaged_count));
     return commands_fail(target ? EXIT_CORRUPTION : EXIT_FAILURE,
                          "keep a new backup, stop the server, and run `" STORE_REPAIR_COMMAND
                          "`: %s has %" PRId64 " damaged file%s",
@@ -121,8 +127,7 @@ const struct app_command backup_command = {
     .summary = "copy the data directory, also while the server runs",
     .help =
         "Copies DATA_DIR into DIR, which must be new or empty, and checks the records on the way. The copy\n"
-        "has everything that was acknowledged before the command began. To restore it, stop the server,\n"
-        "and put a copy of DIR in the place of the data directory.\n\n"
+        "has everything that was acknowledged before the command began. `restore DIR` brings it back.\n\n"
         "Corrupt batches and commits are named and left out. The copy is then usable, and the exit code is "
         "3.\n",
     .run = run,
@@ -130,9 +135,10 @@ const struct app_command backup_command = {
 
 const struct app_command verify_command = {
     .name = "verify",
-    .summary = "check all checksums of the data directory",
+    .operand = "[DIR]",
+    .summary = "check all checksums of a backup or the data directory",
     .help =
-        "Reads all of DATA_DIR, also while the server runs, and changes nothing. Prints a line for each\n"
-        "corrupt file, with topic, partition and offset, and then fails. --data-dir=DIR checks a backup.\n",
+        "Reads all of DIR, or of DATA_DIR without it, also while the server runs, and changes nothing. Prints\n"
+        "a line for each corrupt file, with topic, partition and offset, and then fails.\n",
     .run = run,
 };

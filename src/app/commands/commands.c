@@ -8,6 +8,7 @@
 #include "app/commands/config_print.h"
 #include "app/commands/import_command.h"
 #include "app/commands/repair_command.h"
+#include "app/commands/restore_command.h"
 #include "app/commands/user_commands.h"
 #include "base/arena.h"
 #include "config/config_impl.h"
@@ -20,6 +21,7 @@ static const struct app_command *const commands[] = {
     &users_passwd_command,
     &users_delete_command,
     &backup_command,
+    &restore_command,
     &verify_command,
     &repair_command,
     &import_command,
@@ -126,13 +128,16 @@ static const char *repeated_value(const struct command_option *option, const cha
 static int take_arguments(char **argv, const struct command_words *words, struct invocation *call) {
     const struct app_command *command = call->command;
     const int name_words = strchr(command->name, ' ') ? 2 : 1;
-    if (command->operand && !words->at[name_words][0])
-        return commands_fail(EXIT_USAGE, "%s needs %s; see %s --help", command->name, command->operand,
+    const bool is_optional = command->operand && command->operand[0] == '[';
+    const bool has_operand = command->operand && (!is_optional || words->count > name_words);
+    if (has_operand && !words->at[name_words][0])
+        return commands_fail(EXIT_USAGE, "%s needs %s; see %s --help", command->name,
+                             is_optional ? "an argument that is not empty, or none" : command->operand,
                              command->name);
     if (words->count > name_words + (command->operand != NULL))
         return commands_fail(EXIT_USAGE, "too many arguments for %s; see %s --help", command->name,
                              command->name);
-    call->operand = command->operand ? words->at[name_words] : NULL;
+    call->operand = has_operand ? words->at[name_words] : NULL;
 
     char **kept = argv + 1;
     for (char **each = argv + 1; *each;) {

@@ -17,10 +17,11 @@ struct command_option {
 /* One row of the table in commands.c. */
 struct app_command {
     const char *name;    /* one word, or two: "users add" */
-    const char *operand; /* "DIR": one word must follow; NULL: none may */
+    const char *operand; /* "DIR": one word must follow; "[DIR]": one may; NULL: none may */
     const char *summary; /* for the list of commands: lower case, at most 60 characters */
     const char *help;    /* for COMMAND --help: lines of at most 100 characters, each ends with \n */
     struct command_option options[COMMAND_OPTIONS_MAX]; /* a place without a name is unused */
+    bool creates_log; /* in the image, DATA_DIR is then the directory that a start would choose */
 
     /* Returns the exit code. config is loaded as for the server. Main thread; blocks. */
     int (*run)(const struct config *config, const struct invocation *call);
@@ -32,7 +33,7 @@ struct app_command {
 /* What a command line asks for. The texts point into argv. */
 struct invocation {
     const struct app_command *command; /* NULL: none */
-    const char *operand;
+    const char *operand; /* NULL: none */
     const char *options[COMMAND_OPTIONS_MAX]; /* in the order of command->options; NULL: not given */
 };
 

@@ -23,11 +23,12 @@ static bool find_file(const char *data_dir, const char *name, struct stat *out) 
 
 enum folder_use stopped_folder_probe(const char *data_dir) {
     struct stat file;
-    if (!find_file(data_dir, "catalog.db", &file))
+    const bool is_restoring = find_file(data_dir, RESTORE_UNFINISHED_FOLDER, &file);
+    if (!is_restoring && !find_file(data_dir, "catalog.db", &file))
         return errno == EACCES ? FOLDER_CLOSED : FOLDER_ABSENT;
 
     /* Other programs have files named catalog.db, too. */
-    if (!find_file(data_dir, "reserve", &file) && !find_file(data_dir, "offsets.log", &file) &&
+    if (!is_restoring && !find_file(data_dir, "reserve", &file) && !find_file(data_dir, "offsets.log", &file) &&
         !find_file(data_dir, "topics", &file))
         return FOLDER_ABSENT;
 
@@ -45,7 +46,7 @@ enum folder_use stopped_folder_probe(const char *data_dir) {
 /* The server could not open files that another account has created. */
 static int become_owner(const char *data_dir) {
     struct stat catalog;
-    if (!find_file(data_dir, "catalog.db", &catalog))
+    if (!find_file(data_dir, RESTORE_UNFINISHED_FOLDER, &catalog) && !find_file(data_dir, "catalog.db", &catalog))
         return commands_fail(EXIT_FAILURE, "%s: %s", data_dir, strerror(errno));
     if (catalog.st_uid == geteuid())
         return 0;
@@ -92,9 +93,14 @@ static void print_conversion(const char *data_dir, int64_t from_version, int64_t
             (long long)from_version, (long long)to_version);
 }
 
+static void print_restore(const char *data_dir, const struct restore_outcome *outcome) {
+    fprintf(stderr, "A restore in %s was interrupted. %s.\n", data_dir,
+            outcome->end == RESTORE_COMPLETED ? "It is complete now" : "It has restored nothing");
+}
+
 int stopped_folder_set_password(const char *data_dir, const char *name, const char *password) {
     const struct store_settings settings = {
-        .data_dir = data_dir, .catalog_only = true, .on_converted = print_conversion};
+        .data_dir = data_dir, .catalog_only = true, .on_converted = print_conversion, .on_restore_ended = print_restore};
     struct store_error error;
     struct store *store;
     int code = become_owner(data_dir);

@@ -146,6 +146,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
         .user_release = writer_release,
         .user_state = partition_producers_state,
         .on_converted = report_conversion,
+        .on_restore_ended = report_restore,
         .on_read_failure = report_read_failure,
     };
     st = store_open(&store, &b->store, error);

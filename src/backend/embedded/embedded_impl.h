@@ -292,6 +292,9 @@ void report_catalog_copy(const struct embedded *b, enum status st);
 /* Log that store_open has upgraded the catalog. */
 void report_conversion(const char *data_dir, int64_t from_version, int64_t to_version);
 
+/* Log how store_open has ended an interrupted restore. */
+void report_restore(const char *data_dir, const struct restore_outcome *outcome);
+
 /* Log what store_open has repaired after a crash. */
 void report_recovery(const struct store *s);
 

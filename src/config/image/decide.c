@@ -233,6 +233,8 @@ enum status image_decide(const struct image_call *call, struct image_plan *plan_
     plan_out->translates = should_translate(&c);
     if (plan_out->translates)
         translate(&c);
+    else if (call->creates_log && call->entry != ENTRY_PATH && c.is_elsewhere)
+        container_set(&c, CONFIG_PREFIX "DATA_DIR", c.directory.path);
 
     if (config_out)
         st = config_load(call->argv, plan_out->environment, config_out, report);

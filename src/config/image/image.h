@@ -24,6 +24,7 @@ enum image_entry {
 struct image_call {
     enum image_entry entry;
     bool has_command;           /* such as backup; argv has only its settings */
+    bool creates_log; /* the command needs the directory that a start would choose, also one without a log */
     char **argv, **environment; /* as for config_load */
     const struct image_system *system;
 };
@@ -47,7 +48,7 @@ enum status image_decide(const struct image_call *call, struct image_plan *plan_
                          struct config *config_out, struct config_report *report) MUST_USE;
 
 /*
- * The directory that a restore must empty and fill; in the plan's arena.
+ * The directory that the shell commands of the manual up to 0.7.0 empty and fill for a restore; in the plan's arena.
  * ST_INVALID, with a message: it has Kafka's files; ST_NO_MEMORY
  */
 enum status image_restore_directory(const struct image_call *call, struct image_plan *plan_out,

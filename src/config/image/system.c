@@ -59,7 +59,7 @@ static struct image_directory inspect_directory(const char *path) {
     if (!path[0] || snprintf(text, sizeof text, "%s/" STORE_IMAGE_FILE, path) >= (int)sizeof text)
         return d;
 
-    d.has_marker = access(text, F_OK) == 0;
+    d.has_marker = store_image_is_marked(path);
     d.has_log = config_find_log(path) == ST_OK;
     d.has_kafka_files = config_has_kafka_files(path);
     d.is_anonymous = strcmp(path, "/data") == 0 && is_data_anonymous();

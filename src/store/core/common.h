@@ -19,6 +19,21 @@
  */
 #define REPAIR_UNFINISHED_FILE "unfinished-repair"
 
+/* The directories of a restore before and after its commit (restore_switch.h). */
+#define RESTORE_PARTIAL_FOLDER    "restore.partial"
+#define RESTORE_UNFINISHED_FOLDER "unfinished-restore"
+
+/* What became of a restore that had begun in a data directory. */
+struct restore_outcome {
+    enum {
+        RESTORE_ABSENT,    /* none had begun */
+        RESTORE_UNDONE,    /* the data is the old one */
+        RESTORE_COPY_LEFT, /* the same, but RESTORE_PARTIAL_FOLDER could not be removed */
+        RESTORE_COMPLETED, /* the data is the backup's */
+    } end;
+    char kept[40]; /* the directory with the replaced files, below the data directory; empty: none or unknown */
+};
+
 struct store_setting {
     const char *key, *value; /* terminated */
 };

@@ -364,6 +364,23 @@ bool file_exists(int at_fd, const char *path) {
     return fstatat(at_fd, path, &file, 0) == 0;
 }
 
+bool file_is_within(const char *path, const struct stat *outer) {
+    struct stat own, below = {0};
+    bool is_found = false;
+    int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+
+    while (!is_found && fd >= 0 && fstat(fd, &own) == 0 &&
+           (own.st_dev != below.st_dev || own.st_ino != below.st_ino)) {
+        is_found = own.st_dev == outer->st_dev && own.st_ino == outer->st_ino;
+        below = own;
+        const int above = openat(fd, "..", O_PATH | O_DIRECTORY | O_CLOEXEC);
+        file_close(&fd);
+        fd = above;
+    }
+    file_close(&fd);
+    return is_found;
+}
+
 enum status file_remove(int dir_fd, const char *name) {
     if (unlinkat(dir_fd, name, 0) != 0)
         return errno == ENOENT ? ST_OK : file_status(errno);

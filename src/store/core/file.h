@@ -6,6 +6,7 @@
 #define STORE_FILE_H
 
 #include <dirent.h>
+#include <sys/stat.h>
 #include <sys/types.h>
 #include <sys/uio.h>
 
@@ -109,6 +110,9 @@ enum status file_make_empty(int at_fd, const char *path) MUST_USE;
 
 /* False: see errno. */
 bool file_exists(int at_fd, const char *path);
+
+/* Whether a folder is `outer` or lies below it, also by way of links. */
+bool file_is_within(const char *path, const struct stat *outer);
 
 /* Delete a file of this directory durably. ST_OK also if it does not exist. */
 enum status file_remove(int dir_fd, const char *name) MUST_USE;

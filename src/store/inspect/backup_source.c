@@ -7,6 +7,7 @@
 #include "base/search.h"
 #include "store/catalog/catalog_impl.h"
 #include "store/offsets/offsets_file.h"
+#include "store/restore_switch.h"
 #include "store/store_impl.h"
 
 enum status backup_source_init(struct backup_source *b, const char *path, struct store_error *error) {
@@ -14,6 +15,8 @@ enum status backup_source_init(struct backup_source *b, const char *path, struct
     enum status st = file_open(AT_FDCWD, path, O_RDONLY | O_DIRECTORY, &b->dir_fd);
     if (st)
         return store_refuse(error, st, "%s: the backup can't be read: %s", path, store_cause(st));
+    if (restore_switch_is_pending(b->dir_fd))
+        return store_refuse(error, ST_INVALID, "%s has an unfinished restore. Use another backup", path);
     if (!file_exists(b->dir_fd, CATALOG_FILE))
         return store_refuse(error, ST_INVALID, "%s is not a backup: " CATALOG_FILE " is missing", path);
 

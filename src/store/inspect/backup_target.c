@@ -29,24 +29,6 @@ static enum status described(const struct backup_target *t, enum status st) {
 
 /* ---- the folder ---- */
 
-/* Whether a folder is `outer` or lies below it, also by way of links. */
-static bool is_within(const char *path, const struct stat *outer) {
-    struct stat own, below = {0};
-    bool is_found = false;
-    int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-
-    while (!is_found && fd >= 0 && fstat(fd, &own) == 0 &&
-           (own.st_dev != below.st_dev || own.st_ino != below.st_ino)) {
-        is_found = own.st_dev == outer->st_dev && own.st_ino == outer->st_ino;
-        below = own;
-        const int above = openat(fd, "..", O_PATH | O_DIRECTORY | O_CLOEXEC);
-        file_close(&fd);
-        fd = above;
-    }
-    file_close(&fd);
-    return is_found;
-}
-
 static enum status refuse_name(void *user, int folder_fd, const char *name) {
     (void)user, (void)folder_fd, (void)name;
     return ST_EXISTS;
@@ -87,12 +69,12 @@ enum status backup_target_init(struct backup_target *t, const char *path, int so
     struct stat source;
     struct statvfs disk;
     *t = (struct backup_target){.path = path, .error = error, .dir_fd = -1, .segment_fd = -1};
-    if (fstat(source_fd, &source) != 0 || fstatat(source_fd, CATALOG_FILE, &t->source_catalog, 0) != 0)
+    if (fstat(source_fd, &source) != 0 || fstatat(source_fd, CATALOG_FILE, &t->owner, 0) != 0)
         return described(t, file_status(errno));
     t->has_image_file = file_exists(source_fd, STORE_IMAGE_FILE);
 
     snprintf(above, sizeof above, "%s", path);
-    if (is_within(access(path, F_OK) == 0 ? path : dirname(above), &source))
+    if (file_is_within(access(path, F_OK) == 0 ? path : dirname(above), &source))
         return store_refuse(error, ST_INVALID, "%s is inside the data folder. Choose a folder outside it",
                             path);
 
@@ -132,6 +114,8 @@ enum status backup_target_check_room(const struct backup_target *t, int64_t byte
     const int64_t free_bytes = file_free_bytes(t->dir_fd);
     if (free_bytes - t->spare_bytes >= bytes)
         return ST_OK;
+    if (t->spare_bytes == 0)
+        return described(t, file_status(ENOSPC));
     return store_refuse(t->error, ST_NO_SPACE,
                         "%s: the disk has no space for the backup, which leaves %" PRId64
                         " MiB free. Make room, or choose another disk",
@@ -281,8 +265,8 @@ static enum status hand_over(void *target, int folder_fd, const char *name) {
 
     if (!st) {
         fchmod(fd, S_ISDIR(file.st_mode) ? 0700 : 0600);
-        if (file.st_uid != t->source_catalog.st_uid)
-            t->has_other_owner |= fchown(fd, t->source_catalog.st_uid, t->source_catalog.st_gid) != 0;
+        if (file.st_uid != t->owner.st_uid)
+            t->has_other_owner |= fchown(fd, t->owner.st_uid, t->owner.st_gid) != 0;
         st = fsync(fd) == 0 ? ST_OK : file_status(errno);
     }
     file_close(&fd);

@@ -17,9 +17,9 @@ struct backup_target {
     int dir_fd, segment_fd;    /* owned; -1: not open */
     bool is_created;           /* the folder did not exist */
     bool shares_disk;          /* with the source */
-    bool has_image_file;       /* the source has STORE_IMAGE_FILE */
+    bool has_image_file;       /* the copy gets STORE_IMAGE_FILE; at first, if the source has it */
     bool has_other_owner;
-    struct stat source_catalog; /* its owner gets the copy */
+    struct stat owner; /* of the copy; at first that of the source's catalog */
     struct run_file run;
     int64_t unsynced_bytes; /* of records, since the last sync */
     int64_t spare_bytes;    /* stay free on the disk */

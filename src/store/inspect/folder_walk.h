@@ -28,6 +28,7 @@ struct folder_walk {
     struct backup_source *source; /* of a repair with a backup; otherwise NULL */
 
     int dir_fd;
+    int catalog_fd; /* owned; shows whether a restore has replaced the catalog. -1 in a repair */
     uint64_t boot;
     struct stat owner;
     struct run_file run;
@@ -80,6 +81,18 @@ bool walk_is_stopped(const struct folder_walk *w);
 
 /* Drop the list if a server has started since it was read. */
 void walk_check_list(struct folder_walk *w);
+
+/* ---- store_inspect.c ---- */
+
+/* How the copy of a restore differs from a backup. It may also use all free space. */
+struct restored_copy {
+    struct stat owner;
+    bool has_image_file; /* even if the source has none */
+};
+
+/* store_backup, which has no `restored`. */
+enum status walk_copy(struct store_inspection *call, const char *target_dir,
+                      const struct restored_copy *restored) MUST_USE;
 
 /* ---- walk_offsets.c ---- */
 

@@ -16,6 +16,7 @@
 #include "store/inspect/catalog_repair.h"
 #include "store/inspect/folder_walk.h"
 #include "store/offsets.h"
+#include "store/restore_switch.h"
 #include "store/store_impl.h"
 
 /* ---- topics ---- */
@@ -95,11 +96,31 @@ static enum status check_is_data(const struct folder_walk *w) {
                                     "%s: " CATALOG_FILE " is missing" RUN_REPAIR_TEXT, w->call->data_dir);
 }
 
+/* Without the lock, a restore can exchange the files at any time, and the walk would then see both states. */
+static enum status check_no_restore(const struct folder_walk *w) {
+    struct stat first, now;
+    if (restore_switch_is_pending(w->dir_fd))
+        return store_refuse(&w->call->error, ST_IN_USE,
+                            "%s: a restore is running, or was interrupted. Start the broker, which ends an "
+                            "interrupted one, or repeat the restore",
+                            w->call->data_dir);
+
+    if (w->catalog_fd >= 0 && fstat(w->catalog_fd, &first) == 0 &&
+        fstatat(w->dir_fd, CATALOG_FILE, &now, 0) == 0 && first.st_ino != now.st_ino)
+        return store_refuse(&w->call->error, ST_IN_USE,
+                            "%s was restored or repaired meanwhile. Repeat the command", w->call->data_dir);
+    return ST_OK;
+}
+
 static enum status walk_init(struct folder_walk *w, struct store_inspection *call,
                              struct store_repair *repair) {
-    *w = (struct folder_walk){.call = call, .repair = repair, .dir_fd = -1, .boot = store_boot_hash()};
+    *w = (struct folder_walk){.call = call, .repair = repair, .dir_fd = -1, .catalog_fd = -1, .boot = store_boot_hash()};
     offset_table_init(&w->offsets, offsets_seed());
     enum status st = file_open(AT_FDCWD, call->data_dir, O_RDONLY | O_DIRECTORY, &w->dir_fd);
+    if (!st && !repair) /* a missing catalog is reported below */
+        (void)!file_open(w->dir_fd, CATALOG_FILE, O_PATH, &w->catalog_fd);
+    if (!st)
+        st = check_no_restore(w);
     if (!st)
         st = run_file_find(w->dir_fd, &w->run);
     if (!st && w->run.state == RUN_INCOMPLETE)
@@ -154,6 +175,7 @@ static void walk_release(struct folder_walk *w) {
     backup_list_release(&w->list);
     offset_table_release(&w->offsets);
     mem_free(w->commits);
+    file_close(&w->catalog_fd);
     file_close(&w->dir_fd);
 }
 
@@ -162,17 +184,24 @@ enum status store_verify(struct store_inspection *call) {
     enum status st = walk_init(&w, call, NULL);
     if (!st)
         st = walk_all(&w);
+    if (!st)
+        st = check_no_restore(&w);
     walk_release(&w);
     return st;
 }
 
-enum status store_backup(struct store_inspection *call, const char *target_dir) {
+enum status walk_copy(struct store_inspection *call, const char *target_dir, const struct restored_copy *restored) {
     struct folder_walk w;
     struct backup_target target = {.dir_fd = -1, .segment_fd = -1};
     enum status st = walk_init(&w, call, NULL);
     if (!st)
         st = backup_target_init(&target, target_dir, w.dir_fd, &call->error);
     w.target = &target;
+    if (restored) {
+        target.owner = restored->owner;
+        target.has_image_file |= restored->has_image_file;
+        target.spare_bytes = 0;
+    }
     if (!st)
         st = walk_all(&w);
 
@@ -186,12 +215,18 @@ enum status store_backup(struct store_inspection *call, const char *target_dir) 
         (w.has_newer_segment || w.later_catalog.has_gone_back || file_exists(w.dir_fd, STORE_PAUSE_FILE)))
         st = walk_failed(&w, file_make_empty(target.dir_fd, STORE_PAUSE_FILE), STORE_PAUSE_FILE);
     if (!st)
+        st = check_no_restore(&w);
+    if (!st)
         st = backup_target_finish(&target, &w.later_catalog, w.run.epoch);
 
     call->has_other_owner = target.has_other_owner;
     backup_target_release(&target);
     walk_release(&w);
     return st;
+}
+
+enum status store_backup(struct store_inspection *call, const char *target_dir) {
+    return walk_copy(call, target_dir, NULL);
 }
 
 static enum status open_source(struct folder_walk *w, struct backup_source *source) {
@@ -220,7 +255,8 @@ static enum status lock_directory(struct folder_walk *w, struct repair_files *fi
             call->data_dir, store_cause(st), w->owner.st_uid);
 
     w->files = w->repair->applies ? files : NULL;
-    return walk_failed(w, run_file_find(w->dir_fd, &w->run), "");
+    const enum status settled = check_no_restore(w);
+    return settled ? settled : walk_failed(w, run_file_find(w->dir_fd, &w->run), "");
 }
 
 /* An interrupted repair leaves the file of the stop beside its own (repair_files_begin). */

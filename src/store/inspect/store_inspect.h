@@ -1,10 +1,12 @@
 /*
- * Checks, copies or repairs a data directory without opening it as a store. A server may be using the directory
+ * Checks, copies, repairs or restores a data directory without opening it as a store. A server may be using it
  * during a check or a backup, which take no lock and change nothing in it. Calls block. The method is in
  * docs/internals/STORE.md.
  */
 #ifndef STORE_STORE_INSPECT_H
 #define STORE_STORE_INSPECT_H
+
+#include <sys/types.h>
 
 #include "store/store.h"
 
@@ -68,4 +70,23 @@ struct store_repair {
  * ST_READ_ONLY: the caller is neither root nor the owner; others as store_backup.
  */
 enum status store_repair(struct store_inspection *call, struct store_repair *repair) MUST_USE;
+
+/* The further argument and the results of store_restore. */
+struct store_restore {
+    const char *data_dir; /* borrowed; created if only its last part is missing */
+
+    /* Results; the caller zeroes them. */
+    struct restore_outcome earlier, own; /* of an interrupted restore that was found, and of this one */
+    uid_t owner;                         /* of the restored files */
+    bool is_unfinished; /* an error came after the commit: the next start or restore completes the exchange */
+};
+
+/*
+ * Check the backup call->data_dir, and exchange the data of restore->data_dir for a copy of it, under that
+ * directory's lock. The backup is only read. After a crash, store_open finds the old or the new data; after an
+ * error the old data, unless is_unfinished is set.
+ * ST_IN_USE: a server has the lock; ST_CORRUPT: of the backup; ST_INVALID: a path is refused; ST_NO_SPACE;
+ * ST_READ_ONLY: the caller lacks a permission; ST_NOT_FOUND: no backup; ST_IO.
+ */
+enum status store_restore(struct store_inspection *call, struct store_restore *restore) MUST_USE;
 #endif
