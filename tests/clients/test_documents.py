@@ -67,6 +67,7 @@ PROVED_ELSEWHERE = {
     "kubectl create secret generic kafka-superuser --from-literal=username=iggy --from-literal=password=PASSWORD": "tests/operations/systems/test_kubernetes.py",
     "kubectl create secret tls kafka-tls --cert=cert.pem --key=key.pem": "tests/operations/systems/test_kubernetes.py",
     **dict.fromkeys(commands_under("docs/CHECK.md", "With a kill"), "tests/operations/test_installation_check.py, with a mock of docker"),
+    **dict.fromkeys(commands_under("docs/OPERATING.md", "Restore one topic")[2:], "tests/operations/commands/test_topic_procedures.py, with mocks"),
     **dict.fromkeys(commands_under("docs/OPERATING.md", "Back up a container"), "tests/operations/systems/test_docker.py"),
     **dict.fromkeys(commands_under("docs/OPERATING.md", "Restore a container"), "tests/operations/systems/test_docker.py"),
     **dict.fromkeys(commands_under("docs/OPERATING.md", "Repair a container"), "tests/storage/durability/test_procedures.py, with a mock of docker"),
@@ -130,7 +131,7 @@ class Reader:
         for tool in re.findall(r"\b(kafka-[a-z-]+)\.sh", command):
             self.script(f"bin/{tool}.sh", f'exec "{TESTS}/peers/kafka-tool.sh" {tool} "$@"')
         program = ["stdbuf", "-oL", "bash", "-c", self.here(command)]  # line by line, so that errors stand where a terminal shows them
-        settings = self.default_addresses() if re.search(r"(?m)^(build/release/)?iggy-gateway-kafka (users|topics|groups|import|--check-ready)", command) else None
+        settings = self.default_addresses() if re.search(r"(?m)^(build/release/)?iggy-gateway-kafka (users|topics|groups|import|restore|--check-ready)", command) else None
         began = time.monotonic()
         done = subprocess.run(program, timeout=300, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **self.place(settings))
         print(f"{time.monotonic() - began:5.1f} s  {command}")

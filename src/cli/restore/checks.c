@@ -35,7 +35,10 @@ static bool validate(struct restore_plan *p, enum topic_action action, rd_kafka_
 }
 
 static rd_kafka_resp_err_t send_oversized(struct restore_plan *p, size_t size_bytes) {
-    rd_kafka_t *client = side_client(&p->job.target, SIDE_WRITER);
+    rd_kafka_t *client = side_wave_client(&p->job.target, SIDE_WRITER, 1);
+    if (!client)
+        return RD_KAFKA_RESP_ERR__TIMED_OUT;
+
     rd_kafka_queue_t *reports = rd_kafka_queue_get_main(client);
     void *value = needed(mem_take_zeroed(1, size_bytes));
     random_fill(value, size_bytes); /* so that no compression makes it fit */
@@ -108,9 +111,10 @@ static bool has_offsets(struct group_names groups, const char *name) {
 }
 
 static bool is_assigned(struct restore_plan *p, const char *name) {
-    struct admin_group group;
-    if (!admin_group_describe(&p->tool, name, &group))
-        return false;
+    const struct moved_group *known = group_names_find(p->broker.groups, name);
+    struct admin_group group = {.hides_members = true};
+    if (!(known && known->error) && !admin_group_describe(&p->tool, name, &group))
+        report_fatal("the members of the group %s are unknown" UNCHANGED, name);
 
     p->hidden_groups_count += group.hides_members;
     for (const struct admin_member *m = group.members; m < group.members + group.members_count; m++)
@@ -155,8 +159,7 @@ bool plan_check(struct restore_plan *p) {
             is_possible &= check_commit(p, g->name);
 
     if (p->hidden_groups_count > 0)
-        report_note("librdkafka does not show which topics the members of %d active group%s read. They have "
-                    "committed no offset in this one",
+        report_note("the members of %d active group%s can't be described. Check that they do not read this topic",
                     (int)p->hidden_groups_count, p->hidden_groups_count == 1 ? "" : "s");
     return is_possible;
 }

@@ -15,7 +15,7 @@ static const char *span_text(struct restore_plan *p, int64_t start, int64_t end)
     return start < end ? TOOL_TEXT(&p->tool, "%" PRId64 "-%" PRId64, start, end - 1) : "empty";
 }
 
-/* A table leaves out empty rows and columns by itself, but not its heading. */
+/* Unless it has only its heading. */
 static void print_table(const struct tool_table *table) {
     if (table->first == table->last)
         return;
@@ -127,6 +127,11 @@ static void warn_of_retention(struct restore_plan *p) {
     if (!has_limits && rules.deletes)
         puts("Warning: the broker does not show its default retention to this user, so restored records may "
              "expire at once. To keep them in any case, add --keep-expired.");
+
+    /* A backup has the defaults that clients have set, but not those of the broker's own settings. */
+    if (settings_rules(p->backup.topic.effective).keys_required && !rules.keys_required)
+        puts("Warning: the topic was compacted because of a default of its broker, which this broker does not "
+             "show. Set its cleanup.policy after the restore, and add --keep-expired until then.");
     if (rules.keys_required && access(TOOL_TEXT(&p->tool, "%s/" RESTORE_MARK_FILE, p->scratch_path), F_OK) == 0)
         puts("Warning: the topic is from a release without compaction, and has kept all records in spite of "
              "its cleanup.policy. The restored topic will be compacted.");
