@@ -1,16 +1,18 @@
 /*
  * A library for LD_PRELOAD: the process stops itself with SIGSTOP at one step, so that a test can kill it there.
  *
- * STOP_AT="KEY N": after it has sent the Nth Kafka request with this API key, without TLS.
+ * STOP_AT="KEY N": after the second program has sent the Nth Kafka request with this API key, without TLS.
  * STOP_AT="-1 N": at its Nth call of sync_file_range, as in the copy of a segment.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 
 #define HEADER_BYTES 14
@@ -32,6 +34,9 @@ int sync_file_range(int fd, off64_t offset, off64_t bytes, unsigned flags) {
 ssize_t sendmsg(int fd, const struct msghdr *message, int flags) {
     static _Thread_local int64_t left_bytes, key;
     ssize_t (*real)(int, const struct msghdr *, int) = dlsym(RTLD_NEXT, "sendmsg");
+
+    if (!strstr(program_invocation_short_name, "-import")) /* a broker sends responses */
+        return real(fd, message, flags);
 
     if (left_bytes <= 0 && message->msg_iovlen > 0 && message->msg_iov[0].iov_len >= HEADER_BYTES) {
         const uint8_t *at = message->msg_iov[0].iov_base;

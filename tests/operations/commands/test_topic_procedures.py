@@ -29,7 +29,7 @@ def deletion():
     return command
 
 
-@pytest.mark.parametrize("place", ["host", "docker", "kubectl"])
+@pytest.mark.parametrize("place", ["host", *(pytest.param(one, marks=pytest.mark.release("packages")) for one in ("docker", "kubectl"))])
 @pytest.mark.parametrize("site", [{"TOPIC_DEFAULTS": COMPACTED, "IGGY_STREAM": "shop"}], indirect=True)
 def test_the_restore_of_one_topic_brings_back_that_topic_with_its_settings(site, place):
     admin, acl = site.clients().admin, ("topic", TOPIC, "literal", "User:shop", "*", "read", "allow")

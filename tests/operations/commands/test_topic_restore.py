@@ -3,13 +3,12 @@
 import contextlib
 import os
 import re
-import shutil
 import signal
 import subprocess
 from pathlib import Path
 
 import pytest
-from confluent_kafka import KafkaError, KafkaException, TopicPartition
+from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AclBinding, AclBindingFilter
 
 from tests.operations.migration import sample_topics as samples
@@ -20,7 +19,7 @@ from tests.storage.promises.test_promises import OLDEST, SAMPLES, unpacked
 from tests.support.builds import binary
 from tests.support.deployment import deployment
 from tests.support.joins import join_classic, join_consumer
-from tests.support.kwire import Conn
+from tests.support.kwire import CLOSED, Conn
 from tests.support.migration import PATIENCE_S, Side
 from tests.support.permissions import PASSWORD, Root
 from tests.support.preload import compile_library
@@ -64,7 +63,7 @@ class Site:
 
     def __init__(self, broker, folder, bootstrap=None):
         self.broker, self.folder, self.backup, self.scratch = broker, folder, folder / "backup", folder / "scratch"
-        self.bootstrap = bootstrap or broker.bootstrap
+        self.bootstrap, self.started = bootstrap or broker.bootstrap, []
         self.scratch.mkdir(exist_ok=True)
 
     @property
@@ -80,7 +79,8 @@ class Site:
         command = [binary(), "restore", self.backup, "--topic", topic, *address, *options]
         outputs = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
         variables = environment({}) | {"TMPDIR": str(self.scratch)} | variables
-        return subprocess.Popen(command, env=variables, start_new_session=True, **outputs)
+        self.started.append(subprocess.Popen(command, env=variables, start_new_session=True, **outputs))
+        return self.started[-1]
 
     def processes(self):
         """{pid: state} of all that a command has started. They have its TMPDIR."""
@@ -93,10 +93,7 @@ class Site:
 
     def finish(self, process, code):
         """The output, which ends only with the last process."""
-        try:
-            output = process.communicate(timeout=PATIENCE_S)[0]
-        finally:
-            process.kill()
+        output = process.communicate(timeout=PATIENCE_S)[0]
         assert process.returncode == code, output
         assert not list(self.scratch.iterdir())
         wait_until(lambda: not self.processes(), "the end of all processes")
@@ -133,7 +130,12 @@ def stop_at(tmp_path_factory):
 def started(folder, kind="embedded", **settings):
     folder.mkdir(exist_ok=True)
     with deployment(kind, folder, **(SETTINGS | settings)) as broker:
-        yield Site(broker, folder, broker.listeners()["PLAINTEXT"] if "LISTENERS" in settings else None)
+        site = Site(broker, folder, broker.listeners()["PLAINTEXT"] if "LISTENERS" in settings else None)
+        try:
+            yield site
+        finally:
+            for process in site.started:
+                process.kill()
 
 
 def prepare(site, records):
@@ -272,7 +274,7 @@ def test_a_topic_returns_from_each_earlier_release(tmp_path, sample, end):
 @later
 def test_a_topic_returns_to_a_gateway_with_a_topic_map(site, tmp_path):
     (tmp_path / "map.toml").write_text(f'[topics."{TOPIC}"]\nstream = "sales"\ntopic = "eu"\n')
-    with started(tmp_path / "gateway", "listener", TOPIC_MAP_PATH=tmp_path / "map.toml") as gateway:
+    with started(tmp_path / "gateway", "0.12", TOPIC_MAP_PATH=tmp_path / "map.toml") as gateway:
         gateway.backup = site.backup
         (broker,) = gateway.broker.brokers
         variables = {f"IGGY_KAFKA_{key}": value for key, value in broker.settings.items() if value is not None}
@@ -403,19 +405,16 @@ def test_the_private_broker_has_one_loopback_port_and_no_known_password(tmp_path
         assert directory.stat().st_mode & 0o077 == 0
         assert not any(password.encode() in Path(f"/proc/{pid}/cmdline").read_bytes() for pid in site.processes())
 
-        def topics(user, secret):
-            errors, login = [], {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN"} if user else {}
-            login |= {"sasl.username": user, "sasl.password": secret} if user else {}
-            admin = Side(f"127.0.0.1:{int(port, 16)}", **login, error_cb=errors.append).admin
-            while not {error.code() for error in errors} & {KafkaError._AUTHENTICATION, KafkaError._TRANSPORT}:
-                with contextlib.suppress(KafkaException):
-                    return admin.list_topics(timeout=0.2).topics
-                admin.poll(0)
-            return None
+        address = f"127.0.0.1:{int(port, 16)}"
+        with Conn(address) as conn:
+            conn.send("Metadata", 9, {})
+            assert conn.recv() is CLOSED
 
-        for user, secret in (None, None), (ROOT_USER, ROOT_PASSWORD), ("restore", ROOT_PASSWORD), ("former", PASSWORD):
-            assert topics(user, secret) is None, user
-        assert TOPIC in topics("restore", password)
+        for user, secret in (ROOT_USER, ROOT_PASSWORD), ("former", PASSWORD), ("restore", password), ("restore", ROOT_PASSWORD):
+            with Conn(address) as conn:
+                conn.rq("SaslHandshake", 1, {"mech": "PLAIN"})
+                answer = conn.rq("SaslAuthenticate", 2, {"data": f"\0{user}\0{secret}".encode()})
+                assert (answer["err"] == 0) == (secret == password), user
 
         os.kill(client, signal.SIGCONT)
         site.finish(process, 0)
@@ -451,11 +450,12 @@ def test_a_kill_at_any_step_leaves_nothing_behind_and_a_repetition_restores(tmp_
 def test_ctrl_c_leaves_the_topics_own_settings_and_says_what_to_do(tmp_path, stop_at):
     with started(tmp_path) as site:
         process, client = prepare(site, noise(1500) + noise(2, partition=1)).stopped_at(stop_at, *STEPS["records"])
-        assert own_config(site.side, TOPIC) != OWN
+        assert own_config(site.side, TOPIC)["message.timestamp.type"] == "CreateTime"
 
         os.killpg(process.pid, signal.SIGINT)
         os.kill(client, signal.SIGCONT)
-        assert "run the same command again" in site.finish(process, 1)
+        output = site.finish(process, 1)
+        assert "is not completely restored" in output and "Restored" not in output
         assert own_config(site.side, TOPIC) == OWN
 
 
@@ -478,4 +478,3 @@ def test_the_next_run_deletes_the_copy_of_one_whose_processes_were_all_killed(si
 
     assert site.start().wait(PATIENCE_S) == 0
     assert [path.name for path in site.scratch.iterdir()] == ["foreign"]
-    shutil.rmtree(site.scratch / "foreign")
