@@ -65,7 +65,8 @@ static enum status replace_users(struct store *store, const char *password) {
 
     const struct iggy_identifier root = iggy_by_id(USERS_ROOT_ID);
     if (!st && !users_root_is_new(users) &&
-        (users_update(users, &root, STR(USER_NAME), 0) || users_reset_password(users, &root, str_of(password))))
+        (users_update(users, &root, STR(USER_NAME), 0) ||
+         users_reset_password(users, &root, str_of(password))))
         st = ST_IO;
     users_close(users);
     return st;
@@ -106,11 +107,23 @@ static int serve(const struct config *main, const char *data_dir, int port) {
     snprintf(texts[5], TEXT_BYTES, "--memory-budget=%" PRId64, main->memory_budget);
 
     /* With the backup's own cluster id, the import would take both brokers for one. */
-    char *argv[] = {"iggy-gateway-kafka", texts[0], texts[1], texts[2], texts[3], texts[4], texts[5],
-                    "--backend=embedded", "--sasl-enabled=true", "--sasl-mechanisms=PLAIN",
-                    "--iggy-listen-addr=off", "--http-addr=off", "--threads=1",
-                    "--cluster-id=backup-for-restore", "--offsets-retention-minutes=2147483647",
-                    "--group-max-groups=1000000", NULL};
+    char *argv[] = {"iggy-gateway-kafka",
+                    texts[0],
+                    texts[1],
+                    texts[2],
+                    texts[3],
+                    texts[4],
+                    texts[5],
+                    "--backend=embedded",
+                    "--sasl-enabled=true",
+                    "--sasl-mechanisms=PLAIN",
+                    "--iggy-listen-addr=off",
+                    "--http-addr=off",
+                    "--threads=1",
+                    "--cluster-id=backup-for-restore",
+                    "--offsets-retention-minutes=2147483647",
+                    "--group-max-groups=1000000",
+                    NULL};
     char *no_variables[] = {NULL};
     if (config_load(argv, no_variables, &config, &report))
         return commands_fail(EXIT_FAILURE, "%s", report.count ? report.lines[0] : status_text(ST_NO_MEMORY));

@@ -39,10 +39,11 @@ static const char *advice_after(enum status st) {
 static int refuse(enum status st, const struct store_inspection *work, const struct store_restore *restore) {
     fflush(stdout);
     if (restore->is_unfinished)
-        return commands_fail(EXIT_FAILURE,
-                             "%s. The restore is unfinished, and no file is lost. Fix the cause and start the "
-                             "broker, which completes it",
-                             work->error.text);
+        return commands_fail(
+            EXIT_FAILURE,
+            "%s. The restore is unfinished, and no file is lost. Fix the cause and start the "
+            "broker, which completes it",
+            work->error.text);
     return commands_fail(EXIT_FAILURE, "%s.%s Nothing was restored", work->error.text, advice_after(st));
 }
 
@@ -98,9 +99,9 @@ static int run(const struct config *config, const struct invocation *call) {
 
     for (int i = 1; i < COMMAND_OPTIONS_MAX; i++)
         if (call->options[i])
-            return commands_fail(EXIT_USAGE,
-                                 "%s needs --topic. Without both, restore replaces all data of a stopped broker",
-                                 call->command->options[i].name);
+            return commands_fail(
+                EXIT_USAGE, "%s needs --topic. Without both, restore replaces all data of a stopped broker",
+                call->command->options[i].name);
     return restore_directory(config, call);
 }
 
@@ -113,7 +114,8 @@ const struct app_command restore_command = {
         "everything since the backup. Stop the broker first, and run the command as root or as its user.\n\n"
         "The replaced data stays in DATA_DIR/replaced-TIME until you delete it. To go back, restore that\n"
         "directory. An interruption leaves the old data or the new data: repeat the command.\n\n"
-        "With --topic, only that topic returns, with its settings and committed offsets, and the broker must\n"
+        "With --topic, only that topic returns, with its settings and committed offsets, and the broker "
+        "must\n"
         "run. The command prints its plan, and acts only with --execute. TMPDIR needs room for the topic.\n",
     .options =
         {

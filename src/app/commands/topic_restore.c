@@ -48,8 +48,9 @@ static int refuse_missing(const char *backup, struct store_selection *s) {
             *at = '?';
 
     if (!s->other_stream[0])
-        return commands_fail(EXIT_FAILURE, "%s has no topic %s. Check the name, or take another backup" UNCHANGED,
-                             backup, s->topic);
+        return commands_fail(EXIT_FAILURE,
+                             "%s has no topic %s. Check the name, or take another backup" UNCHANGED, backup,
+                             s->topic);
     return commands_fail(EXIT_FAILURE,
                          "%s has the topic %s in the stream %s, not in %s. If that is the broker's stream, "
                          "give its settings with --config, or --iggy-stream" UNCHANGED,
@@ -84,7 +85,8 @@ static int copy_topic(const struct config *config, const struct invocation *call
                              "directory in TMPDIR" UNCHANGED,
                              scratch_dir_parent());
     if (st)
-        return commands_fail(EXIT_FAILURE, "%s" UNCHANGED, work.error.text[0] ? work.error.text : store_cause(st));
+        return commands_fail(EXIT_FAILURE, "%s" UNCHANGED,
+                             work.error.text[0] ? work.error.text : store_cause(st));
     if (work.damaged_count > 0)
         return commands_fail(EXIT_FAILURE,
                              "%s is corrupt. Take another backup, or run `" STORE_REPAIR_COMMAND
@@ -107,7 +109,8 @@ static int exec_client(const struct config *config, const struct invocation *cal
             continue;
 
         words[count] =
-            (char *)arena_printf(&arena, "%s%s%s", option->name, option->value ? "=" : "", call->options[i]).ptr;
+            (char *)arena_printf(&arena, "%s%s%s", option->name, option->value ? "=" : "", call->options[i])
+                .ptr;
         if (!words[count++])
             return commands_fail(EXIT_FAILURE, "%s", status_text(ST_NO_MEMORY));
     }
@@ -159,7 +162,8 @@ int topic_restore_run(const struct config *config, const struct invocation *call
     if (!topic_map_is_kafka_name(str_of(topic)))
         return commands_fail(EXIT_USAGE, "--topic needs the name of one topic, not a pattern or a list");
     if (holds_scratch_dir(call->operand))
-        return commands_fail(EXIT_FAILURE, "%s is inside %s. Name another directory for temporary files in TMPDIR",
+        return commands_fail(EXIT_FAILURE,
+                             "%s is inside %s. Name another directory for temporary files in TMPDIR",
                              scratch_dir_parent(), call->operand);
 
     struct scratch_dir scratch;
@@ -172,8 +176,9 @@ int topic_restore_run(const struct config *config, const struct invocation *call
     if (!code)
         code = copy_topic(config, call, &scratch, copy);
     if (!code && !private_broker_start(&broker, config, copy, scratch.dir_fd, RESTORE_CLIENT_FILE))
-        code = commands_fail(EXIT_FAILURE, "the copy in %s can't be served. Check that there is room" UNCHANGED,
-                             scratch_dir_parent());
+        code =
+            commands_fail(EXIT_FAILURE, "the copy in %s can't be served. Check that there is room" UNCHANGED,
+                          scratch_dir_parent());
     if (!code)
         code = run_client(config, call, scratch.path, &broker);
 

@@ -43,13 +43,13 @@ static rd_kafka_resp_err_t send_oversized(struct restore_plan *p, size_t size_by
     void *value = needed(mem_take_zeroed(1, size_bytes));
     random_fill(value, size_bytes); /* so that no compression makes it fit */
 
-    rd_kafka_resp_err_t error =
-        rd_kafka_producev(client, RD_KAFKA_V_TOPIC(p->name), RD_KAFKA_V_PARTITION(0),
-                          RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_VALUE(value, size_bytes),
-                          RD_KAFKA_V_END);
+    rd_kafka_resp_err_t error = rd_kafka_producev(client, RD_KAFKA_V_TOPIC(p->name), RD_KAFKA_V_PARTITION(0),
+                                                  RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
+                                                  RD_KAFKA_V_VALUE(value, size_bytes), RD_KAFKA_V_END);
     mem_free(value);
 
-    for (rd_kafka_event_t *event; !error && (event = rd_kafka_queue_poll(reports, side_call_ms(&p->job.target)));) {
+    for (rd_kafka_event_t *event;
+         !error && (event = rd_kafka_queue_poll(reports, side_call_ms(&p->job.target)));) {
         const rd_kafka_message_t *message =
             rd_kafka_event_type(event) == RD_KAFKA_EVENT_DR ? rd_kafka_event_message_next(event) : NULL;
         error = message ? message->err : rd_kafka_event_error(event);
@@ -89,7 +89,8 @@ static bool check_commit(struct restore_plan *p, const char *group) {
     rd_kafka_resp_err_t error = tool_call_wait(&p->tool, &call);
     const rd_kafka_group_result_t **results =
         error ? NULL : rd_kafka_AlterConsumerGroupOffsets_result_groups(call.result, &count);
-    const rd_kafka_topic_partition_list_t *parts = count == 1 ? rd_kafka_group_result_partitions(results[0]) : NULL;
+    const rd_kafka_topic_partition_list_t *parts =
+        count == 1 ? rd_kafka_group_result_partitions(results[0]) : NULL;
     if (count == 1 && rd_kafka_group_result_error(results[0]))
         error = rd_kafka_error_code(rd_kafka_group_result_error(results[0]));
     else if (parts && parts->cnt == 1)
@@ -130,9 +131,11 @@ static bool check_members(struct restore_plan *p, struct group_names listed) {
     p->hidden_groups_count = 0;
 
     for (const struct moved_group *g = listed.items; g < listed.items + listed.count; g++)
-        if (!g->is_idle && (has_offsets(p->backup.groups, g->name) || has_offsets(p->broker.groups, g->name) ||
-                            (p->broker.topic.parts_count > 0 && is_assigned(p, g->name))))
-            is_free = REFUSE("the group %s uses the topic, and has active members. Stop all of them", g->name);
+        if (!g->is_idle &&
+            (has_offsets(p->backup.groups, g->name) || has_offsets(p->broker.groups, g->name) ||
+             (p->broker.topic.parts_count > 0 && is_assigned(p, g->name))))
+            is_free =
+                REFUSE("the group %s uses the topic, and has active members. Stop all of them", g->name);
     return is_free;
 }
 
@@ -159,8 +162,9 @@ bool plan_check(struct restore_plan *p) {
             is_possible &= check_commit(p, g->name);
 
     if (p->hidden_groups_count > 0)
-        report_note("the members of %d active group%s can't be described. Check that they do not read this topic",
-                    (int)p->hidden_groups_count, p->hidden_groups_count == 1 ? "" : "s");
+        report_note(
+            "the members of %d active group%s can't be described. Check that they do not read this topic",
+            (int)p->hidden_groups_count, p->hidden_groups_count == 1 ? "" : "s");
     return is_possible;
 }
 

@@ -32,7 +32,8 @@ static void print_partitions(struct restore_plan *p) {
     for (int32_t i = 0; i < saved->parts_count || i < now->parts_count; i++) {
         const bool is_saved = i < saved->parts_count;
         TOOL_ROW(&p->tool, &table, number(p, i),
-                 i < now->parts_count ? span_text(p, now->parts[i].target.start, now->parts[i].target.end) : "-",
+                 i < now->parts_count ? span_text(p, now->parts[i].target.start, now->parts[i].target.end)
+                                      : "-",
                  is_saved ? span_text(p, saved->parts[i].source.start, saved->parts[i].source.end) : "-",
                  is_saved ? span_text(p, 0, p->tallies[i].records_count) : "-");
     }
@@ -40,18 +41,20 @@ static void print_partitions(struct restore_plan *p) {
 }
 
 /* A topic's own value, or else the default that it follows. */
-static const char *setting_text(struct restore_plan *p, struct setting_list own, struct setting_list effective,
-                                struct str key) {
+static const char *setting_text(struct restore_plan *p, struct setting_list own,
+                                struct setting_list effective, struct str key) {
     const struct str value = setting_value(own, key), inherited = setting_value(effective, key);
     if (value.len >= 0)
         return TOOL_TEXT(&p->tool, "%.*s", value.len, value.ptr);
-    return inherited.len >= 0 ? TOOL_TEXT(&p->tool, "default (%.*s)", inherited.len, inherited.ptr) : "default";
+    return inherited.len >= 0 ? TOOL_TEXT(&p->tool, "default (%.*s)", inherited.len, inherited.ptr)
+                              : "default";
 }
 
 static void print_settings(struct restore_plan *p) {
     const struct import_topic *now = &p->broker.topic;
     struct arena *a = &p->tool.arena;
-    const struct setting_list all = settings_with_all(a, settings_with_all(a, p->retention, p->own), now->own);
+    const struct setting_list all =
+        settings_with_all(a, settings_with_all(a, p->retention, p->own), now->own);
     const struct setting_list sorted = settings_parse(a, settings_text(a, all));
     struct tool_table table = {0};
     TOOL_ROW(&p->tool, &table, "SETTING", "NOW", "RESTORED");
@@ -81,7 +84,8 @@ static bool add_group(struct restore_plan *p, struct tool_table *table, const ch
         const struct group_position *replaced = position_at(now, i, &now_cursor);
         if (from || replaced)
             TOOL_ROW(&p->tool, table, name, number(p, i), replaced ? number(p, replaced->offset) : "-",
-                     from ? number(p, from->offset) : "-", from ? number(p, plan_restored_offset(p, from)) : "-");
+                     from ? number(p, from->offset) : "-",
+                     from ? number(p, plan_restored_offset(p, from)) : "-");
         loses |= replaced && !from;
     }
     return loses;
@@ -115,11 +119,13 @@ static void warn_of_retention(struct restore_plan *p) {
         may_be_too_large |= p->tallies[i].size_bytes > settings_size_limit(&rules);
 
     if (p->expired_count > 0)
-        printf("Warning: %" PRId64 " of the %" PRId64 " records are older than retention.ms, so the broker can "
+        printf("Warning: %" PRId64 " of the %" PRId64
+               " records are older than retention.ms, so the broker can "
                "delete them at once. To keep them, add --keep-expired.\n",
                p->expired_count, p->records_count);
     if (may_be_too_large)
-        puts("Warning: without compression, a partition is larger than retention.bytes, so the broker may delete "
+        puts("Warning: without compression, a partition is larger than retention.bytes, so the broker may "
+             "delete "
              "its oldest records at once. To keep them, add --keep-expired.");
 
     const bool has_limits = setting_value(p->retention, STR("retention.ms")).len >= 0 &&
@@ -130,9 +136,11 @@ static void warn_of_retention(struct restore_plan *p) {
 
     /* A backup has the defaults that clients have set, but not those of the broker's own settings. */
     if (settings_rules(p->backup.topic.effective).keys_required && !rules.keys_required)
-        puts("Warning: the topic was compacted because of a default of its broker, which this broker does not "
-             "show. Set its cleanup.policy after the restore, and add --keep-expired until then.");
-    if (rules.keys_required && access(TOOL_TEXT(&p->tool, "%s/" RESTORE_MARK_FILE, p->scratch_path), F_OK) == 0)
+        puts(
+            "Warning: the topic was compacted because of a default of its broker, which this broker does not "
+            "show. Set its cleanup.policy after the restore, and add --keep-expired until then.");
+    if (rules.keys_required &&
+        access(TOOL_TEXT(&p->tool, "%s/" RESTORE_MARK_FILE, p->scratch_path), F_OK) == 0)
         puts("Warning: the topic is from a release without compaction, and has kept all records in spite of "
              "its cleanup.policy. The restored topic will be compacted.");
 }
@@ -159,10 +167,12 @@ void plan_print(struct restore_plan *p) {
     if (loses_offsets)
         puts("Warning: a group without a restored offset continues where its auto.offset.reset says.");
     if (shifts)
-        puts("Warning: offsets shift, because the restored records are numbered from 0, without gaps. Committed "
+        puts("Warning: offsets shift, because the restored records are numbered from 0, without gaps. "
+             "Committed "
              "offsets shift with their records, but offsets that applications store elsewhere do not.");
     if (p->timeless_count > 0)
-        printf("Warning: %" PRId64 " records have no usable timestamp, and may get the time of the restore.\n",
+        printf("Warning: %" PRId64
+               " records have no usable timestamp, and may get the time of the restore.\n",
                p->timeless_count);
     warn_of_retention(p);
     fflush(stdout);

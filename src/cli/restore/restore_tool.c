@@ -27,8 +27,10 @@ static void connect_sides(struct restore_plan *p) {
                                          .timeout_ms = t->side.timeout_ms,
                                          .client_id = t->side.client_id};
 
-    p->job.source = (struct import_side){.name = "backup", .option = "--backup", .timeout_ms = t->side.timeout_ms};
-    if (!client_file_read(&t->arena, &p->job.source, TOOL_TEXT(t, "%s/" RESTORE_CLIENT_FILE, p->scratch_path)))
+    p->job.source =
+        (struct import_side){.name = "backup", .option = "--backup", .timeout_ms = t->side.timeout_ms};
+    if (!client_file_read(&t->arena, &p->job.source,
+                          TOOL_TEXT(t, "%s/" RESTORE_CLIENT_FILE, p->scratch_path)))
         report_fatal("the backup can't be read" UNCHANGED);
 }
 
@@ -70,7 +72,8 @@ static rd_kafka_resp_err_t delete_topic(struct restore_plan *p) {
 
     size_t count = 0;
     rd_kafka_resp_err_t error = admin_call_wait(&call);
-    const rd_kafka_topic_result_t **results = error ? NULL : rd_kafka_DeleteTopics_result_topics(call.result, &count);
+    const rd_kafka_topic_result_t **results =
+        error ? NULL : rd_kafka_DeleteTopics_result_topics(call.result, &count);
     if (!error)
         error = count == 1 ? rd_kafka_topic_result_error(results[0]) : RD_KAFKA_RESP_ERR__PARTIAL;
 
@@ -133,9 +136,10 @@ static int execute(struct restore_plan *p) {
     is_restored = is_restored && job_run(&p->job) == EXIT_SUCCESS;
 
     if (!is_restored) {
-        report_error("the topic %s is not completely restored. Keep its clients stopped, remove the cause, and "
-                     "run the same command again",
-                     p->name);
+        report_error(
+            "the topic %s is not completely restored. Keep its clients stopped, remove the cause, and "
+            "run the same command again",
+            p->name);
         return EXIT_FAILURE;
     }
 

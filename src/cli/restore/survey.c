@@ -28,7 +28,8 @@ static void find_topic(struct restore_plan *p, struct topic_view *v) {
     require(v, metadata && metadata->broker_cnt > 0);
     v->broker_id = metadata->brokers[0].id;
 
-    for (const rd_kafka_metadata_topic_t *t = metadata->topics; t < metadata->topics + metadata->topic_cnt; t++) {
+    for (const rd_kafka_metadata_topic_t *t = metadata->topics; t < metadata->topics + metadata->topic_cnt;
+         t++) {
         if (strcmp(t->topic, p->name) != 0)
             continue;
 
@@ -117,7 +118,8 @@ static void settle_settings(struct restore_plan *p) {
 
     for (size_t i = 0; i < COUNT_OF(keys); i++) {
         const struct str key = str_of(keys[i]);
-        const char *of_broker = broker ? broker_setting(broker, TOOL_TEXT(&p->tool, "log.%s", keys[i])) : NULL;
+        const char *of_broker =
+            broker ? broker_setting(broker, TOOL_TEXT(&p->tool, "log.%s", keys[i])) : NULL;
 
         struct str value = setting_value(p->own, key);
         if (value.len < 0 && setting_value(now->own, key).len < 0)
@@ -160,7 +162,8 @@ static void collect_offsets(struct restore_plan *p) {
 
 /* As in the import, a committed offset becomes the number of records below it. */
 static void pass_offsets(struct part_tally *t, int64_t offset) {
-    for (; t->passed_count < t->offsets_count && t->offsets[t->passed_count].saved <= offset; t->passed_count++)
+    for (; t->passed_count < t->offsets_count && t->offsets[t->passed_count].saved <= offset;
+         t->passed_count++)
         t->offsets[t->passed_count].restored = t->records_count;
 }
 

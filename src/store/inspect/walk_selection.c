@@ -71,6 +71,6 @@ enum status walk_select(struct folder_walk *w) {
 }
 
 bool walk_skips(const struct folder_walk *w, const struct catalog_topic *topic) {
-    return w->call->selection &&
-           (topic->number.stream_id != w->selected.stream_id || topic->number.topic_id != w->selected.topic_id);
+    return w->call->selection && (topic->number.stream_id != w->selected.stream_id ||
+                                  topic->number.topic_id != w->selected.topic_id);
 }
