@@ -5,12 +5,17 @@ install(TARGETS iggy-gateway-kafka COMPONENT program)
 
 # The program's help comes from config.def and the table of commands, and these files from the help.
 set(packaging ${CMAKE_SOURCE_DIR}/packaging)
-add_custom_command(OUTPUT iggy-gateway-kafka.1 config.toml VERBATIM
-  COMMAND env PROGRAM=$<TARGET_FILE:iggy-gateway-kafka> awk -f ${packaging}/manual.awk > iggy-gateway-kafka.1
+set(from_help env PROGRAM=$<TARGET_FILE:iggy-gateway-kafka> awk -f ${packaging}/help.awk)
+add_custom_command(OUTPUT iggy-gateway-kafka.1 config.toml completion.bash VERBATIM
+  COMMAND ${from_help} -f ${packaging}/manual.awk > iggy-gateway-kafka.1
+  COMMAND ${from_help} -f ${packaging}/completion.awk ${packaging}/completion.bash > completion.bash
   COMMAND iggy-gateway-kafka --help | awk -f ${packaging}/config.awk > config.toml
-  DEPENDS iggy-gateway-kafka ${packaging}/manual.awk ${packaging}/config.awk)
+  DEPENDS iggy-gateway-kafka ${packaging}/help.awk ${packaging}/manual.awk ${packaging}/config.awk
+    ${packaging}/completion.awk ${packaging}/completion.bash)
 if(NOT CMAKE_CROSSCOMPILING)
-  add_custom_target(manual ALL DEPENDS iggy-gateway-kafka.1 config.toml)
+  add_custom_target(manual ALL DEPENDS iggy-gateway-kafka.1 config.toml completion.bash)
+  install(FILES ${CMAKE_BINARY_DIR}/completion.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions
+    RENAME iggy-gateway-kafka COMPONENT manual)
   install(FILES ${CMAKE_BINARY_DIR}/iggy-gateway-kafka.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT manual)
   install(FILES ${CMAKE_BINARY_DIR}/config.toml ${packaging}/service.toml
     contrib/alerts.yaml contrib/dashboard.json contrib/kubernetes.yaml

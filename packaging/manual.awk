@@ -1,4 +1,4 @@
-# PROGRAM=path awk -f manual.awk: prints the manual page, from the program's --help and that of each command.
+# PROGRAM=path awk -f help.awk -f manual.awk: prints the manual page, from the program's --help and that of each command.
 
 function escaped(text) {
     gsub(/\\/, "\\e", text)
@@ -7,19 +7,6 @@ function escaped(text) {
     gsub(/\^/, "\\(ha", text)
     gsub(/[,|]/, "&\\:", text) # a long list of values may break here
     return "\\&" text
-}
-
-# Fills `lines` with the program's output, and returns their number. An option and its variable are one line.
-function ask(arguments, lines,    command, count, line) {
-    command = "\"$PROGRAM\" " arguments
-    while ((command | getline line) > 0)
-        if (count && lines[count] ~ /^  --[^ ]*,$/)
-            lines[count] = lines[count] substr(line, 2)
-        else
-            lines[++count] = line
-    if (close(command) != 0 || count == 0)
-        exit 1
-    return count
 }
 
 # Prints a line of a help text: an option with or without its description, a blank line, or prose.
@@ -41,8 +28,7 @@ function print_command(entry,    columns, lines, count, i) {
     split(entry, columns, /  +/)
     print ".SS " escaped(columns[2])
 
-    sub(/ [^a-z].*/, "", columns[2]) # the operand
-    count = ask(columns[2] " --help", lines)
+    count = ask(command_name(entry) " --help", lines)
     for (i = 3; i <= count; i++)
         if (lines[i] !~ /^(Exit codes:|  --config=FILE)/)
             print_line(lines[i])
@@ -60,7 +46,7 @@ BEGIN {
     for (i = 3; i <= count && help[i] !~ /^Commands/; i++)
         print_line(help[i])
 
-    print ".SH COMMANDS\nWithout a command, the program starts the server. A command reads the server's settings, too; topics and groups read only its variables."
+    print ".SH COMMANDS\nWithout a command, the program starts the server. A command reads the server's settings, too; those with the options of Kafka's tools read only its variables."
     while (help[++i] != "")
         print_command(help[i])
 
@@ -78,7 +64,7 @@ BEGIN {
     print escaped("The settings of the Debian package's service. The program reads a file only with --config.")
     print ".TP\n.I " escaped("/var/lib/iggy-gateway-kafka") "\nThe data directory of that service."
     print ".TP\n.I " escaped("iggy-gateway-kafka-import")
-    print "The commands import, topics and groups start this second program, which must be in the directory of the first."
+    print "The commands that connect as a Kafka client start this second program, which must be in the directory of the first."
     print ".TP\n.I " escaped("iggy-gateway-kafka-check")
     print escaped("This script checks that a running gateway keeps records and committed offsets. See its --help.")
 }
