@@ -129,7 +129,16 @@ static void prepare_process(struct parts *p) {
 
 /* ---- the start ---- */
 
-/* Prints the console's address, and kcat commands. Only for a start in a terminal: a service would fill its log. */
+/* This program as it was started, since a clone does not have it in PATH. */
+static void print_command(const char *before, const char *command, const char *address, const char *rest) {
+    const char *program =
+        strchr(program_invocation_name, '\'') ? "iggy-gateway-kafka" : program_invocation_name;
+    const char *quote = strpbrk(program, " \t\"\\$`&;|<>()*?[]{}#!") ? "'" : "";
+    fprintf(stderr, "%s%s%s%s %s --bootstrap-server %s %s\n", before, quote, program, quote, command, address,
+            rest);
+}
+
+/* Prints the console's address, and commands to try. Only for a start in a terminal: a service would fill its log. */
 static void print_first_steps(const struct parts *p) {
     const struct config *c = p->config;
     bool commands_work = c->backend != BACKEND_STUB && !c->kafka[0].has_tls && !c->kafka[0].has_logins &&
@@ -149,16 +158,14 @@ static void print_first_steps(const struct parts *p) {
         fprintf(
             stderr,
             "\nThe server listens on %s. Ctrl-C stops it.\n"
-            "Clients must create a topic before they use it, unless you start with --auto-create-topics.\n"
-            "To create one: iggy-gateway-kafka topics --bootstrap-server %s --create --topic NAME\n\n",
-            address, address);
+            "Clients must create a topic before they use it, unless you start with --auto-create-topics.\n",
+            address);
+        print_command("To create one: ", "topics", address, "--create --topic NAME\n");
         return;
     }
-    fprintf(stderr,
-            "\nThe server listens on %s. Ctrl-C stops it. In another terminal, try:\n\n"
-            "    echo hello | kcat -b %s -P -t greetings\n"
-            "    kcat -b %s -C -t greetings -o beginning -e\n\n",
-            address, address, address);
+    fprintf(stderr, "\nThe server listens on %s. Ctrl-C stops it. In another terminal, try:\n\n", address);
+    print_command("    echo hello | ", "produce", address, "--topic greetings");
+    print_command("    ", "consume", address, "--topic greetings --from-beginning --max-messages 1\n");
 }
 
 /* A line for each listener. The first one also describes the server. */

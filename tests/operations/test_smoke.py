@@ -46,8 +46,8 @@ class Terminal:
 
     def commands(self):
         """The commands that ./run tells the reader to try."""
-        self.read(r"(?m)^    kcat .* -C .*\n")
-        return re.findall(r"(?m)^    (.*kcat .*)$", self.text)
+        self.read(r"(?m)^    .* consume --.*\n")
+        return re.findall(r"(?m)^    (.* --topic greetings.*)$", self.text)
 
     def status(self):
         self.read()

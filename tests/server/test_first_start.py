@@ -14,7 +14,7 @@ from tests.support.kwire import mktopic
 from tests.support.server import Server, environment
 
 
-@pytest.mark.parametrize(("options", "advice"), [([], "--auto-create-topics"), (["--auto-create-topics"], "echo hello | kcat")])
+@pytest.mark.parametrize(("options", "advice"), [([], "--auto-create-topics"), (["--auto-create-topics"], " produce --bootstrap-server 127.0.0.1:")])
 def test_a_start_in_a_terminal_says_how_to_get_the_first_topic(options, advice, tmp_path):
     ours, theirs = os.openpty()
     command = [binary(), "--bind-addr=127.0.0.1:0", "--iggy-listen-addr=off", "--http-addr=off", *options]

@@ -19,7 +19,7 @@ static int find_listener(struct admin_session *s, const struct config *c) {
         return commands_fail(
             EXIT_USAGE,
             "this command logs in at the Iggy listener, but IGGY_KAFKA_IGGY_LISTEN_ADDR is off. Start the "
-            "server with 127.0.0.1:8090 there, or use kafka-configs.sh --entity-type users");
+            "server with 127.0.0.1:8090 there");
     if (listener.port == 0)
         return commands_fail(EXIT_USAGE,
                              "IGGY_LISTEN_ADDR has no fixed port; give --iggy-listen-addr=IP:PORT "

@@ -154,10 +154,11 @@ static void print_how_to_grant(const struct user_job *job) {
         return;
     }
 
-    printf("To let the user produce and consume, run this with a login that may change ACLs:\n"
-           "  kafka-acls.sh --bootstrap-server HOST:PORT --command-config admin.properties --add \\\n"
-           "    --allow-principal \"User:%s\" --producer --consumer --topic TOPIC --group GROUP\n",
-           job->name);
+    printf(
+        "To let the user produce and consume, run this with a login that may change ACLs:\n"
+        "  iggy-gateway-kafka acls --bootstrap-server HOST:PORT --command-config admin.properties --add \\\n"
+        "    --allow-principal \"User:%s\" --producer --consumer --topic TOPIC --group GROUP\n",
+        job->name);
 }
 
 static int add_user(struct user_job *job) {
@@ -313,7 +314,8 @@ static int delete_user(struct user_job *job) {
     printf("Deleted the user %s at %s.\n", job->name, job->session.address);
     puts("Tokens and certificates with this name are refused too. To end only a password, use users passwd.");
     if (job->config->backend == BACKEND_EMBEDDED)
-        puts("ACLs stay, and hold for the next user with this name. kafka-acls.sh --remove removes them.");
+        puts("ACLs stay, and hold for the next user with this name. "
+             "iggy-gateway-kafka acls --remove removes them.");
     return 0;
 }
 

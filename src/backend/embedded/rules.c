@@ -95,8 +95,8 @@ enum status rules_report_kept(struct embedded *b) {
         log_line(LOG_WARN, "store",
                  "topics of an earlier release are not compacted until their cleanup.policy is set again",
                  LINT("count", kept), LTEXT("topics", names),
-                 LTEXT("solution", "kafka-configs.sh --bootstrap-server HOST:PORT --alter --topic NAME "
-                                   "--add-config cleanup.policy=compact (or [compact,delete])"));
+                 LTEXT("solution", "iggy-gateway-kafka configs --bootstrap-server HOST:PORT --alter "
+                                   "--topic NAME --add-config cleanup.policy=compact (or [compact,delete])"));
     return ST_OK;
 }
 

@@ -114,7 +114,7 @@ def test_a_compacted_topic_of_the_release_keeps_all_records_until_its_policy_is_
     (data, stored), topic = released_folder(origin, tmp_path), (TOPIC, "compacted")
     with deployment("embedded", data=str(data), TOPIC_DEFAULTS=EAGER) as server:
         (line,) = [line for line in server.log().splitlines() if KEPT_LINE in line]
-        assert "topics=compacted " in line and "kafka-configs.sh" in line
+        assert "topics=compacted " in line and "iggy-gateway-kafka configs" in line
 
         conn = connect(server)
         done(calls.alter(conn, topic, {"cleanup.policy": "compact"}, validate=True))

@@ -140,7 +140,7 @@ const char *acl_plan_obstacle(const struct acl_facts *facts, const struct acl *a
     if (!facts->target_is_kafka && acl_user(acl->principal).len < 0)
         return "iggy-gateway-kafka would not enforce it, because it has only principals of the form "
                "User:NAME. On the "
-               "target, deny each of these users with kafka-acls.sh, and then add this ACL too";
+               "target, deny each of these users with iggy-gateway-kafka acls, and then add this ACL too";
     if (locks_out(facts, acl))
         return "it can lock the import out of the target. Put the root user or a super user into --to-config";
     return NULL;
