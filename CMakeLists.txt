@@ -154,7 +154,7 @@ add_custom_target(commit BYPRODUCTS commit.c VERBATIM
 add_executable(iggy-gateway-kafka src/app/main.c ${CMAKE_BINARY_DIR}/commit.c)
 target_link_libraries(iggy-gateway-kafka PRIVATE igk_app)
 
-# The commands import, topics and groups are a second program, so that the server does not link librdkafka.
+# The commands that are Kafka clients are a second program, so that the server does not link librdkafka.
 pkg_check_modules(rdkafka IMPORTED_TARGET rdkafka>=2.0)
 if(rdkafka_FOUND)
   module(cli igk_properties PkgConfig::rdkafka PkgConfig::jansson PkgConfig::sqlite3 PkgConfig::libxxhash)
@@ -163,7 +163,7 @@ if(rdkafka_FOUND)
   add_dependencies(iggy-gateway-kafka iggy-gateway-kafka-import)
   target_link_libraries(igk_cli PUBLIC igk_users ${CMAKE_DL_LIBS}) # users/acl.h, and dlsym
 else()
-  message(WARNING "The commands import, topics and groups are left out: they need librdkafka 2.0 or newer, with its headers. "
+  message(WARNING "The commands import, topics and the other Kafka clients are left out: they need librdkafka 2.0 or newer, with its headers. "
     "After its installation, run: cmake ${CMAKE_BINARY_DIR}")
 endif()
 

@@ -8,7 +8,7 @@ set(CPACK_PACKAGE_CONTACT "iggy-gateway-kafka maintainers")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "Kafka server with its own log, or in front of Apache Iggy")
 set(CPACK_PACKAGE_DESCRIPTION "Serves Kafka's producers, consumer groups and tools from one program.
 Records are stored in an embedded log or on an Apache Iggy server.
-The commands topics and groups manage a running server.
+Commands manage topics, groups, settings and ACLs, and write and read records.
 The command import copies topics and groups from another Kafka server.
 The systemd service listens only on the loopback interface by default.")
 set(CPACK_PRE_BUILD_SCRIPTS ${debian}/stage.cmake)

@@ -38,6 +38,7 @@ IGGY_SDK = f"{PEERS}/iggy-py-0.12/lib/python{sys.version_info[0]}.{sys.version_i
 DOCUMENTS = ["README.md", *sorted(os.path.relpath(path, REPOSITORY) for path in glob.glob(f"{REPOSITORY}/docs/*.md"))]
 REFERENCE = sorted(os.path.relpath(path, REPOSITORY) for path in glob.glob(f"{REPOSITORY}/docs/reference/*.md"))
 SERVES = re.compile(r"(\w+=\S+ )*(\./run|iggy-gateway-kafka)(?! [a-z])(?!.* --(build-only|check-\w+))( [^|;&]+)?")
+FINDS_LOCAL_BROKER = re.compile(r"iggy-gateway-kafka (users|topics|groups|configs|acls|produce|consume|import|restore .*--topic|--check-ready)")
 
 # Commands that are not run here, and what proves them.
 PROVED_ELSEWHERE = {
@@ -130,7 +131,7 @@ class Reader:
         for tool in re.findall(r"\b(kafka-[a-z-]+)\.sh", command):
             self.script(f"bin/{tool}.sh", f'exec "{TESTS}/peers/kafka-tool.sh" {tool} "$@"')
         program = ["stdbuf", "-oL", "bash", "-c", self.here(command)]  # line by line, so that errors stand where a terminal shows them
-        settings = self.default_addresses() if re.search(r"(?m)^(build/release/)?iggy-gateway-kafka (users|topics|groups|import|--check-ready)", command) else None
+        settings = self.default_addresses() if FINDS_LOCAL_BROKER.search(command) else None
         began = time.monotonic()
         done = subprocess.run(program, timeout=300, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **self.place(settings))
         print(f"{time.monotonic() - began:5.1f} s  {command}")
@@ -236,6 +237,13 @@ def test_what_is_not_run_here_stands_in_a_document():
 def test_only_the_readme_and_the_installation_run_programs_of_a_clone():
     commands = {document: "".join(content for _, language, content in blocks(document) if language == "sh") for document in DOCUMENTS}
     assert [document for document, text in commands.items() if re.search(r"\./run|build/release", text)] == ["README.md", "docs/INSTALL.md"]
+
+
+def test_only_examples_of_other_clients_need_java_or_kcat():
+    needs = [(document, found[0]) for document in DOCUMENTS for _, language, content in blocks(document) if language == "sh"
+             if (found := re.search(r"\bkcat\b|kafka-[a-z-]+\.sh", content))]
+    assert needs == [("README.md", "kcat"), ("docs/CLIENTS.md", "kcat"), ("docs/CLIENTS.md", "kafka-get-offsets.sh"), ("docs/MIGRATING.md", "kcat"),
+                     ("docs/SECURITY.md", "kafka-console-consumer.sh")]
 
 
 def test_the_broker_settings_that_are_said_to_keep_their_names_do():
