@@ -25,7 +25,7 @@ import pytest
 from tests import TESTS
 from tests.support.builds import binary
 from tests.support.deployment import deployment
-from tests.support.manual import blocks, commands_of, commands_under
+from tests.support.manual import SERVES, blocks, commands_of, commands_under
 from tests.support.peers import need
 from tests.support.provider import Provider
 from tests.support.server import free_ports
@@ -37,7 +37,6 @@ PEERS = os.environ["PEERS_HOME"]
 IGGY_SDK = f"{PEERS}/iggy-py-0.12/lib/python{sys.version_info[0]}.{sys.version_info[1]}/site-packages"
 DOCUMENTS = ["README.md", *sorted(os.path.relpath(path, REPOSITORY) for path in glob.glob(f"{REPOSITORY}/docs/*.md"))]
 REFERENCE = sorted(os.path.relpath(path, REPOSITORY) for path in glob.glob(f"{REPOSITORY}/docs/reference/*.md"))
-SERVES = re.compile(r"(\w+=\S+ )*(\./run|iggy-gateway-kafka)(?! [a-z])(?!.* --(build-only|check-\w+))( [^|;&]+)?")
 FINDS_LOCAL_BROKER = re.compile(r"iggy-gateway-kafka (users|topics|groups|configs|acls|produce|consume|import|restore .*--topic|--check-ready)")
 
 # Commands that are not run here, and what proves them.

@@ -4,6 +4,8 @@ import re
 
 from tests import ROOT
 
+SERVES = re.compile(r"(\w+=\S+ )*(\./run|iggy-gateway-kafka)(?! [a-z])(?!.* --(build-only|check-\w+))( [^|;&]+)?")
+
 
 def _blocks_of(text):
     """A block in a list item loses the indentation of its fence."""

@@ -9,6 +9,7 @@ import pytest
 from tests import ROOT
 from tests.operations.packages.clean_root import beside_a_source, clean_root
 from tests.operations.packages.oauth import curl_of
+from tests.support.manual import SERVES, blocks, commands_of
 from tests.support.peers import need_packages
 
 pytestmark = pytest.mark.release("packages")
@@ -46,12 +47,46 @@ def test_the_image_installs_the_libraries_of_the_package(package):
     assert libraries - set((ROOT / "Containerfile").read_text().split()) == {"libc6", "libgcc-s1"}  # in every Debian
 
 
+def steps_before(document, heading):
+    """The page up to this heading as one script, and a pattern for its output."""
+    script, shown = ["mkdir /work", "cd /work", "exec 2>&1"], ""
+    for before, language, content in blocks(document):
+        if f"## {heading}\n" in before:
+            break
+        if "<!-- stop all -->" in before:
+            script.append("kill $!; wait $!")
+
+        if language == "text":
+            shown += content
+        elif language != "sh":
+            script.append(f"cat > {re.findall(r'`([^`]+)`', before)[-1]} << 'END'\n{content}END")
+        else:
+            serve = "{} &> log & until grep -qs 'listening for Kafka' log; do kill -0 $!; sleep 0.1; done; rm log"
+            script += [serve.format(line) if SERVES.fullmatch(line) else line for line in commands_of(content)]
+    return "\n".join(script), re.escape(shown).replace(re.escape("..."), ".*")
+
+
+@pytest.mark.parametrize(
+    ("document", "end", "subjects"),
+    [("docs/SECURITY.md", "Users", [" acls ", " users add "]), ("docs/OPERATING.md", "Repair", [" backup ", " restore ", " --execute"])],
+)
+def test_the_manual_needs_only_the_package(root, document, end, subjects):
+    root.install("/new.deb", "ca-certificates")  # which it recommends
+    assert root.run("command -v java kcat", check=False).stdout == ""
+
+    script, pattern = steps_before(document, end)
+    assert [subject for subject in subjects if subject not in script] == []
+    printed = root.run(f"hostname() {{ echo localhost; }}\n{script}").stdout
+    assert re.fullmatch(pattern, printed, re.S), printed
+
+
 def test_the_package_serves_and_its_purge_leaves_only_the_data(root):
     root.install("/new.deb")
     assert "not found" not in root.run(f"ldd /usr/bin/{NAME} /usr/bin/{NAME}-import").stdout  # before kcat brings its libraries
     assert curl_of(root, NAME).startswith("/usr/lib/")
     assert root.run("command -v cc gcc clang", check=False).stdout == ""
     assert (root.path / ENABLED).is_symlink()
+    assert (root.path / f"usr/share/bash-completion/completions/{NAME}").exists()
     assert (root.path / f"usr/share/doc/{NAME}/docs/SECURITY.md").exists()
     assert root.run(f"stat -c '%U %G %a' /etc/{NAME} {DATA}").stdout == f"root {NAME} 750\n{NAME} {NAME} 700\n"
 
