@@ -197,6 +197,10 @@ int main(int argc, char **argv) {
         code = topics_tool_run(argv + 1);
     else if (argc > 1 && strcmp(argv[1], "groups") == 0)
         code = groups_tool_run(argv + 1);
+    else if (argc > 1 && strcmp(argv[1], "configs") == 0)
+        code = configs_tool_run(argv + 1);
+    else if (argc > 1 && strcmp(argv[1], "acls") == 0)
+        code = acls_tool_run(argv + 1);
     else if (argc > 4 && strcmp(argv[1], "with-kcat-settings") == 0)
         kcat_settings_exec(argv[2], argv[3], argv + 4);
     else if (argc > 0 && take_options(argv))

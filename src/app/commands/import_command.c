@@ -188,3 +188,31 @@ const struct app_command groups_command = {
         },
     .run_words = run_tool,
 };
+
+const struct app_command configs_command = {
+    .name = "configs",
+    .summary = "describe or change the settings of topics, groups and brokers",
+    .help = "Manages settings on a running broker, with the options and output of kafka-configs.sh.\n"
+            "Example: iggy-gateway-kafka configs --alter --topic orders --add-config retention.ms=86400000\n",
+    .options =
+        {
+#include "cli/admin/options/configs.def"
+
+#include "cli/admin/options/connection.def"
+        },
+    .run_words = run_tool,
+};
+
+const struct app_command acls_command = {
+    .name = "acls",
+    .summary = "list, add or remove ACLs",
+    .help = "Manages the ACLs of a running broker, with the options and output of kafka-acls.sh.\n"
+            "Example: iggy-gateway-kafka acls --add --allow-principal User:shop --producer --topic orders\n",
+    .options =
+        {
+#include "cli/admin/options/acls.def"
+
+#include "cli/admin/options/connection.def"
+        },
+    .run_words = run_tool,
+};

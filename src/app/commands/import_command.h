@@ -5,4 +5,5 @@
 #include "app/commands/commands.h"
 
 extern const struct app_command import_command, topics_command, groups_command;
+extern const struct app_command configs_command, acls_command;
 #endif

@@ -5,4 +5,6 @@
 /* words: the command's name, then its arguments, up to NULL. Each returns the exit code, or ends the process. */
 int topics_tool_run(char **words);
 int groups_tool_run(char **words);
+int configs_tool_run(char **words);
+int acls_tool_run(char **words);
 #endif

@@ -103,3 +103,44 @@ bool admin_parse_plan_line(char *line, struct planned_offset *out) {
            option_parse_number(partition, 0, INT32_MAX, &out->partition) &&
            option_parse_number(offset, 0, INT64_MAX, &out->offset);
 }
+
+/* Like strsep, but a separator does not count if the next bracket is a closing one. */
+static char *cut_outside_brackets(char **rest, char separator) {
+    char *first = *rest, *found = strchr(first, separator);
+    while (found && found[strcspn(found, "[]")] == ']')
+        found = strchr(found + 1, separator);
+
+    if (found)
+        *found = '\0';
+    *rest = found ? found + 1 : NULL;
+    return first;
+}
+
+bool admin_parse_settings(struct arena *a, const char *text, struct setting_list *out) {
+    char *rest = (char *)arena_text(a, str_of(text)).ptr;
+    struct backend_setting *items = arena_take_array(a, struct backend_setting, strlen(text) / 2 + 1);
+    int32_t count = 0;
+
+    /* Commas at the end are ignored. */
+    while (items && rest && rest[strspn(rest, ",")]) {
+        char *after_key = cut_outside_brackets(&rest, ',');
+        const char *key = cut_outside_brackets(&after_key, '=');
+        char *value = after_key ? cut_outside_brackets(&after_key, '=') : NULL;
+        if (!value || after_key)
+            return false;
+
+        int32_t len = 0;
+        for (const char *c = value; *c; c++)
+            if (*c != '[' && *c != ']')
+                value[len++] = *c;
+
+        const struct backend_setting setting = {arena_text(a, str_trimmed(str_of(key))),
+                                                arena_text(a, str_trimmed((struct str){value, len}))};
+        if (!setting.key.ptr || !setting.value.ptr)
+            return false;
+        properties_put(items, &count, setting.key, setting.value);
+    }
+
+    *out = (struct setting_list){items, count};
+    return count > 0;
+}

@@ -188,6 +188,8 @@ rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
     rd_kafka_conf_set_opaque(conf, s);
     rd_kafka_conf_set_error_cb(conf, role == SIDE_GROUPS ? NULL : on_error);
     rd_kafka_conf_set_log_cb(conf, NULL);
+    if (s->adjust)
+        s->adjust(conf);
 
     char reason[SIDE_REASON_BYTES];
     s->clients[role] = rd_kafka_new(role == SIDE_WRITER ? RD_KAFKA_PRODUCER : RD_KAFKA_CONSUMER, conf, reason,

@@ -33,14 +33,15 @@ enum side_role {
     SIDE_ROLES
 };
 
-/* The caller sets the first six members, whose texts are borrowed, and zeroes the others. */
+/* The caller sets the first seven members, whose texts are borrowed, and zeroes the others. */
 struct import_side {
     const char *name;    /* "source" */
     const char *option;  /* "--from" */
     const char *address; /* for bootstrap.servers */
     struct setting_list properties;
-    int64_t timeout_ms;    /* without progress */
-    const char *client_id; /* NULL: that of import */
+    int64_t timeout_ms;                    /* without progress */
+    const char *client_id;                 /* NULL: that of import */
+    void (*adjust)(rd_kafka_conf_t *conf); /* the last change to the settings of each client; NULL: none */
 
     rd_kafka_t *clients[SIDE_ROLES];
     int32_t waves[SIDE_ROLES];           /* for which each client is used; 0: none yet */

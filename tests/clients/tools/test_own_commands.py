@@ -1,4 +1,4 @@
-"""The commands topics and groups have the effect, output and success of Kafka's tools.
+"""The commands topics, groups, configs and acls have the effect, output and success of Kafka's tools.
 
 docs/reference/COMMANDS.md lists the intended differences.
 """
@@ -12,23 +12,45 @@ import subprocess
 
 import pytest
 from confluent_kafka import ConsumerGroupState
+from confluent_kafka.admin import ConfigResource
 
+from tests.operations.migration.secured import filled, login, secured_kafka, secured_server
 from tests.support.builds import binary
 from tests.support.deployment import deployment
 from tests.support.gated import one_in
 from tests.support.migration import Side
 from tests.support.records import pack, unpack
-from tests.support.server import environment
+from tests.support.server import ROOT_USER, environment
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.needs("kafka")
 
-CLASSES = {"topics": "TopicCommand", "groups": "consumer.group.ConsumerGroupCommand"}
+CLASSES = {"topics": "TopicCommand", "groups": "consumer.group.ConsumerGroupCommand", "configs": "ConfigCommand", "acls": "AclCommand"}
 OURS, THEIRS = "qq-", "zz-"
 SETTINGS = {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
 SERVERS = {"embedded": {"kind": "embedded", **SETTINGS}, "bridge": {"kind": "cluster", **SETTINGS}, "kafka": {"kind": "kafka"}}
-LINES = re.findall(r"^(\d) (.+?)(?: => (.+))?$", pathlib.Path(__file__).with_name("own_commands.txt").read_text(), re.M)
 COMMITTED = {("log", 0): 2, ("log", 1): 1, ("log", 2): 0}
+
+
+def command_lines(name):
+    return re.findall(r"^(\d) (.+?)(?: => (.+))?$", pathlib.Path(__file__).with_name(name).read_text(), re.M)
+
+
+def run_ours(words):
+    streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
+    done = subprocess.run([binary(), *words], env=environment({}), timeout=120, check=False, **streams)
+    return done.returncode, done.stdout
+
+
+def run_theirs(jvm, words):
+    code, printed = jvm.ask("run", f"org.apache.kafka.tools.{CLASSES[words[0]]}", pack(b""), *words[1:])
+    return int(code), unpack(printed).decode()
+
+
+def wait_for_changes(kafka):
+    """Kafka's broker applies changes after the response, but in their order."""
+    kafka.create("barrier")
+    kafka.delete("barrier")
 
 
 def wait_for_state(side, group, state):
@@ -111,22 +133,81 @@ def test_each_command_line_does_what_kafkas_tool_does(jvm, place, tmp_path, monk
             return [command, "--bootstrap-server", f"PLAINTEXT://{server.bootstrap}", *options]
 
         with member(side, "classic", "classic"), member(side, "modern", "consumer"):
-            for code, line, difference in LINES:
-                output = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
-                ours = subprocess.run([binary(), *words(line, OURS)], env=environment({}), timeout=120, check=False, **output)
-                command, *options = words(line, THEIRS)
-                their_code, printed = jvm.ask("run", f"org.apache.kafka.tools.{CLASSES[command]}", pack(b""), *options)
-                theirs = unpack(printed).decode()
+            for code, line, difference in command_lines("own_commands.txt"):
+                our_code, ours = run_ours(words(line, OURS))
+                their_code, theirs = run_theirs(jvm, words(line, THEIRS))
+                if our_code != int(code) or not agrees(difference, our_code, ours, their_code, theirs):
+                    wrong.append(f"{line}\nours, {our_code}:\n{ours}Kafka's, {their_code}:\n{theirs[:1000]}")
 
-                if ours.returncode != int(code) or not agrees(difference, int(code), ours.stdout, int(their_code), theirs):
-                    wrong.append(f"{line}\nours, {ours.returncode}:\n{ours.stdout}Kafka's, {their_code}:\n{theirs[:1000]}")
-
-                # Kafka's broker applies changes of topics after the response, but in their order.
                 if place == "kafka" and code == "0" and re.match("topics -+(create|alter|delete)", line):
-                    side.create("barrier")
-                    side.delete("barrier")
+                    wait_for_changes(side)
                 if re.search("-(create|alter|delete|reset)", line):
                     assert state_of(side, OURS) == state_of(side, THEIRS), line
 
             assert side.positions("classic") == side.positions("modern") == COMMITTED
+    assert not wrong, "\n".join(wrong)
+
+
+# ---- configs and acls ----
+
+SECURED = {"embedded": secured_server, "bridge": lambda: secured_server("cluster"), "kafka": lambda: secured_kafka(allows_everyone=False)}
+
+
+def write_files(folder):
+    (folder / "topic.properties").write_text("# of payments\ndelete.retention.ms = 3600000\ncompression.type: gzip\ncleanup.policy=delete\n")
+    for user in ROOT_USER, "mover", "app", "guest":
+        module = f'org.apache.kafka.common.security.plain.PlainLoginModule required username="{user}" password="{login(user)["sasl.password"]}";'
+        (folder / user).write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={module}\n")
+
+
+def settings_and_acls(side, broker):
+    """The synonyms of the broker's settings include the defaults of all brokers."""
+    resources = [ConfigResource(*named) for named in [("topic", "orders"), ("topic", "pay.eu"), ("group", "later"), ("broker", str(broker))]]
+    return side.acls() | {
+        (resource.name, str(entry), entry.source, *map(str, entry.synonyms.values()))
+        for resource, answer in side.admin.describe_configs(resources).items()
+        for entry in answer.result().values()
+    }
+
+
+def agrees_on_access(difference, code, ours, their_code, theirs):
+    ours, theirs = (text.replace("\n \t", "\n\t") for text in (ours, theirs))  # the first of several ACLs has a blank
+    if difference == "unsupported":
+        return code == 2 and "is not supported" in ours
+    if difference and their_code == 0 and code == 1:
+        return {"own ACLs": "only this user's own ACLs" in ours, "hidden topic": "doesn't exist" in theirs}[difference]
+    if code == 1:
+        questions = [line for line in lines_of(ours) if "(y/n)" in line]
+        return their_code == 1 and set(questions) <= set(lines_of(theirs))
+    return agrees("", code, ours, their_code, theirs)
+
+
+@pytest.mark.parametrize("place", ["embedded", *one_in("packages", "bridge", ["bridge", "kafka"])])
+def test_each_line_of_configs_and_acls_does_what_kafkas_tool_does(jvm, place, tmp_path):
+    lines, wrong = command_lines("own_access_commands.txt"), []
+    write_files(tmp_path)
+
+    with SECURED[place]() as side:
+        (broker,) = filled(side).admin.list_topics().brokers
+        at_start = settings_and_acls(side, broker)
+
+        def outcomes(run):
+            for _, line, _ in lines:
+                command, *options = shlex.split(line.format(folder=tmp_path, id=broker))
+                user = [] if "--command-config" in options else ["--command-config", f"{tmp_path}/{ROOT_USER}"]
+                printed = run([command, "--bootstrap-server", side.bootstrap, *user, *options])
+
+                if place == "kafka" and printed[0] == 0 and re.search("-(alter|add|remove) ", line):
+                    wait_for_changes(side)
+                yield printed, settings_and_acls(side, broker) ^ at_start
+            assert settings_and_acls(side, broker) == at_start
+
+        both = list(outcomes(run_ours)), list(outcomes(lambda words: run_theirs(jvm, words)))
+
+    for (code, line, difference), (ours, our_effect), (theirs, their_effect) in zip(lines, *both, strict=True):
+        assert our_effect == their_effect, line
+
+        # The Iggy backend has no ACLs and no compaction.
+        if (ours[0] != int(code) and place != "bridge") or not agrees_on_access(difference, *ours, *theirs):
+            wrong.append(f"{line}\nours, {ours[0]}:\n{ours[1][:1000]}Kafka's, {theirs[0]}:\n{theirs[1][:1000]}")
     assert not wrong, "\n".join(wrong)
