@@ -1,4 +1,4 @@
-/* Each line of the input is one argument of the commands topics and groups, and a value of each kind. */
+/* Each line of the input is one argument of the commands of src/cli/admin, and a value of each kind. */
 #include "cli/admin/arguments.h"
 #include "cli/admin/values.h"
 #include "cli/client/name_pattern.h"
@@ -22,6 +22,18 @@ static void translate_pattern(struct arena *a, const char *word) {
         ASSERT_ALWAYS(strcmp(p.text, word) == 0 || has_digit_escape || strchr(word, ','));
 }
 
+static void parse_settings(struct arena *a, const char *word) {
+    struct setting_list list;
+    if (!admin_parse_settings(a, word, &list))
+        return;
+
+    ASSERT_ALWAYS(list.count > 0);
+    for (const struct backend_setting *s = list.items; s < list.items + list.count; s++) {
+        ASSERT_ALWAYS(strstr(word, s->key.ptr) && setting_value(list, s->key).ptr == s->value.ptr);
+        ASSERT_ALWAYS(strcspn(s->value.ptr, strchr(word, ']') ? "[]" : "[],=") == (size_t)s->value.len);
+    }
+}
+
 static void parse_value(struct arena *a, char *word) {
     int64_t number = 0;
     ASSERT_ALWAYS(!admin_parse_datetime(word, &number) || number >= 0);
@@ -31,6 +43,7 @@ static void parse_value(struct arena *a, char *word) {
     const char *addresses = option_parse_addresses(a, word);
     ASSERT_ALWAYS(!addresses || !strchr(addresses, '/'));
     translate_pattern(a, word);
+    parse_settings(a, word);
 
     struct planned_offset planned;
     ASSERT_ALWAYS(!admin_parse_plan_line(word, &planned) ||
@@ -53,6 +66,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                   (args.action && args.action != DO_RESET));
     ASSERT_ALWAYS(admin_arguments_read(&a, "groups", words, &args) ||
                   (args.action && args.action != DO_CREATE));
+    ASSERT_ALWAYS(admin_arguments_read(&a, "configs", words, &args) || args.action == DO_DESCRIBE ||
+                  args.action == DO_ALTER);
+    ASSERT_ALWAYS(admin_arguments_read(&a, "acls", words, &args) || args.action == DO_LIST ||
+                  args.action == DO_CREATE || args.action == DO_DELETE);
 
     for (char **word = words; *word; word++)
         parse_value(&a, *word);

@@ -35,3 +35,19 @@ TEST(a_line_of_a_plan_has_no_negative_number_and_no_broken_quotes) {
             fail_msg("%s", wrong[i]);
     }
 }
+
+TEST(brackets_keep_commas_and_equals_signs_in_the_value_of_a_setting) {
+    struct arena a;
+    struct setting_list list;
+    arena_init(&a, NULL, 0, SIZE_MAX);
+    CHECK(admin_parse_settings(&a, "a=0, b = [x=1,y] ,c=,a=1,,", &list) && list.count == 3);
+    CHECK_TEXT(setting_value(list, STR("a")).ptr, "1");
+    CHECK_TEXT(setting_value(list, STR("b")).ptr, "x=1,y");
+    CHECK_TEXT(setting_value(list, STR("c")).ptr, "");
+
+    static const char *const wrong[] = {"", ",", "a", "a=x,y", "a=1=2", "a=[x,y", "a=1,,b=2"};
+    for (size_t i = 0; i < COUNT_OF(wrong); i++)
+        if (admin_parse_settings(&a, wrong[i], &list))
+            fail_msg("%s", wrong[i]);
+    arena_release(&a);
+}

@@ -150,7 +150,7 @@ def test_each_command_line_does_what_kafkas_tool_does(jvm, place, tmp_path, monk
 
 # ---- configs and acls ----
 
-SECURED = {"embedded": secured_server, "bridge": lambda: secured_server("cluster"), "kafka": lambda: secured_kafka(allows_everyone=False)}
+SECURED = {"embedded": secured_server, "bridge": lambda: secured_server("0.11"), "kafka": lambda: secured_kafka(allows_everyone=False)}
 
 
 def write_files(folder):
@@ -208,6 +208,8 @@ def test_each_line_of_configs_and_acls_does_what_kafkas_tool_does(jvm, place, tm
         assert our_effect == their_effect, line
 
         # The Iggy backend has no ACLs and no compaction.
-        if (ours[0] != int(code) and place != "bridge") or not agrees_on_access(difference, *ours, *theirs):
+        expected = 0 if (place, difference) == ("kafka", "only on Kafka") else int(code)
+        if (ours[0] != expected and place != "bridge") or not agrees_on_access(difference, *ours, *theirs):
             wrong.append(f"{line}\nours, {ours[0]}:\n{ours[1][:1000]}Kafka's, {theirs[0]}:\n{theirs[1][:1000]}")
     assert not wrong, "\n".join(wrong)
+    assert place != "kafka" or any("password=null sensitive=true" in text for (_, text), _ in both[0])

@@ -4,11 +4,12 @@ import subprocess
 
 import pytest
 
+from tests.operations.migration.secured import acl, login, secured_server
 from tests.support.asks import connect, write
 from tests.support.builds import binary
 from tests.support.deployment import deployment
 from tests.support.kwire import mktopic
-from tests.support.server import environment
+from tests.support.server import ROOT_USER, environment
 
 pytestmark = pytest.mark.build("asan")
 
@@ -83,6 +84,21 @@ def test_the_option_wins_over_the_client_file(run, local, text):
 def test_an_address_that_cannot_be_used_stops_the_command(run, text):
     assert "bootstrap.servers" in run("topics --delete --topic of-local --command-config file", text, code=2).stderr
     assert run("topics --list", "").stdout == "of-local\n"
+
+
+def test_configs_changes_the_broker_of_its_client_file(run, staging):
+    run("configs --alter --broker-defaults --add-config log.retention.ms=86400000 --command-config file", "bootstrap.servers=STAGING")
+
+    assert "86400000" in run(f"configs --describe --broker-defaults --bootstrap-server {staging.bootstrap}", "").stdout
+    assert "86400000" not in run("configs --describe --broker-defaults", "").stdout
+
+
+def test_acls_changes_the_broker_of_its_client_file(run):
+    with secured_server() as side:
+        settings = login(ROOT_USER) | {"bootstrap.servers": side.bootstrap}
+        text = "".join(f"{key}={value}\n" for key, value in settings.items())
+        run("acls --add --allow-principal User:app --operation Read --topic a --command-config file", text)
+        assert side.acls() == {acl("allow app read topic a")}
 
 
 def test_import_copies_to_the_broker_of_its_client_file(run, staging, deploy):

@@ -78,7 +78,7 @@ def test_an_unreachable_broker_is_not_blamed_on_the_bootstrap_address(closed):
         ("--log-level=info topics --list", "must be the first argument"),
         ("topics --list --config g.toml", "--bootstrap-server"),
         ("groups --list --config g.toml", "--bootstrap-server"),
-        ("topics --alter --topic a --config retention.ms=1", "kafka-configs.sh"),
+        ("topics --alter --topic a --config retention.ms=1", "iggy-gateway-kafka configs --alter"),
         ("groups --delete --group a --dry-run", "--dry-run cannot be used with --delete"),
         ("groups --delete --group a --all-groups", "either --group or --all-groups"),
         ("groups --reset-offsets --group a --all-topics --to-latest --execute false", "belongs to no option"),
