@@ -124,7 +124,7 @@ static bool plan_resource(struct admin_tool *t, struct tool_acls wanted, struct 
 
     const char *resource = acl_resource_text(t, wanted.items);
     for (const struct acl *acl = wanted.items; acl < wanted.items + wanted.count; acl++) {
-        if (bsearch(acl, stored.items, (size_t)stored.count, sizeof *acl, acl_compare))
+        if (stored.count > 0 && bsearch(acl, stored.items, (size_t)stored.count, sizeof *acl, acl_compare))
             printf("Acl (pattern=%s, entry=%s) already exists.\n", resource, acl_entry_text(t, acl));
         else
             added.items[added.count++] = *acl;

@@ -1,6 +1,6 @@
 /*
  * The first request of the library after the login is Metadata. The library reports it to an interceptor,
- * with the socket, on the only thread that uses this socket. That thread waits there until the link is closed.
+ * with the socket, on the only thread that uses this socket. That thread waits there while the link is open.
  */
 #include "cli/admin/broker_link.h"
 
@@ -32,7 +32,7 @@ static struct {
 
 /* ---- on the threads of the library ---- */
 
-/* The library does not show its TLS sessions, but OpenSSL reports each new one. A thread has one at a time. */
+/* The library hides its TLS sessions, but OpenSSL reports each new one. A thread has one at a time. */
 static _Thread_local SSL *thread_tls;
 
 static void on_new_tls(void *tls, void *data, CRYPTO_EX_DATA *all, int index, long number, void *argument) {
@@ -125,7 +125,7 @@ bool broker_link_open(struct import_side *side, const char *address, int64_t dea
     return true;
 }
 
-/* Moves some bytes without blocking. Returns their number, or 0 and what to wait for, or -1 after a failure. */
+/* Moves some bytes without blocking. Returns their number, 0 with the events to wait for, or -1. */
 static ssize_t move_some(uint8_t *data, size_t size_bytes, bool sends, short *events_out) {
     assert(size_bytes > 0 && size_bytes <= INT32_MAX);
     *events_out = sends ? POLLOUT : POLLIN;

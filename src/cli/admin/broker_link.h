@@ -1,6 +1,6 @@
 /*
- * A connection that librdkafka opens, with TLS and SASL, and that the caller then uses alone. A process has at
- * most one at a time. Main thread; the calls block. Deadlines are times of clock_ms.
+ * A connection that librdkafka opens, with TLS and SASL, and that the caller then uses alone. A process has
+ * at most one at a time. Main thread; the calls block. Deadlines are times of clock_ms.
  *
  * The library's own calls cannot do the work of configs and acls. No version can name the defaults of all
  * brokers, and each turns an error of DescribeAcls into an empty list. Version 2.0 also lacks transactional

@@ -97,9 +97,10 @@ static void take_loss(struct admin_tool *t, const char *problem, int64_t deadlin
     const bool may_change = !(t->args.action & (DO_LIST | DO_DESCRIBE));
     const char *address = address_of(t, peer.broker_id);
     if (clock_ms() >= deadline_ms)
-        report_fatal("no response from the broker at %s: %s. Check that it runs, its advertised address and "
-                     "its log%s",
-                     address, problem, may_change ? ". The change may be made; repeat the command" : "");
+        report_fatal("no response to a request from the broker at %s: %s. Check that it runs, its advertised "
+                     "address and its log%s",
+                     address, problem,
+                     may_change ? ". The change may have been made; repeat the command" : "");
 
     report_note("waiting for the broker at %s: %s", address, problem);
     peer.is_open = false;
@@ -152,9 +153,11 @@ void tool_request(struct admin_tool *t, int32_t broker_id, const struct schema *
         connect_to(t, broker_id, deadline_ms);
         const int16_t version = common_version(schema);
         if (version < 0)
-            report_fatal("the broker at %s does not serve the request %s (API key %d). This command needs a "
-                         "broker with the requests of Kafka 2.3 or newer",
-                         address_of(t, broker_id), schema->name, schema->api_key);
+            report_fatal(
+                "the broker does not serve the request with API key %d. %s", schema->api_key,
+                schema == create_acls_req_schema() || schema == delete_acls_req_schema()
+                    ? "The Iggy backend stores no ACLs; change the user's permissions in Iggy instead"
+                    : "Use Kafka 2.3 or newer, or the tools of the broker's own version");
 
         const char *problem = exchange(t, schema, version, request, deadline_ms, response_out);
         if (!problem)

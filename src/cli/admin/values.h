@@ -20,8 +20,8 @@ struct planned_offset {
 bool admin_parse_plan_line(char *line, struct planned_offset *out);
 
 /*
- * KEY=VALUE,KEY=[A,B] of --add-config. Keys and values are trimmed, terminated and in the arena. A value loses
- * all its brackets, and the last value of a key wins. False also without memory.
+ * KEY=VALUE,KEY=[A,B] of --add-config. Keys and values are trimmed, terminated and in the arena. A value
+ * loses all its brackets, and the last value of a key wins. False also without memory.
  */
 bool admin_parse_settings(struct arena *a, const char *text, struct setting_list *out);
 #endif

@@ -117,7 +117,7 @@ def test_a_change_is_repeated_after_a_lost_connection(side, topic, user):
 def test_a_list_without_a_response_fails_after_the_timeout(side, user):
     with relayed(side, DESCRIBE_ACLS, lambda: False) as address:
         done = run("acls --list --timeout 1000", *user(address=address), code=1)
-    assert done.stdout == "" and "no response from the broker" in done.stderr
+    assert done.stdout == "" and "no response" in done.stderr
 
 
 @pytest.mark.parametrize("change", [lambda body: body[:-3], lambda body: b"\1" + body, lambda _: bytes(5) + b"\1\0"], ids=["cut", "tagged", "no result"])
@@ -137,6 +137,17 @@ def test_a_list_that_is_not_whole_fails(side, user):
 
     side.set_acls()
     assert run("acls --list", *user()).stdout == ""
+
+
+def test_the_iggy_backend_keeps_a_retention_and_says_that_it_has_no_acls(tmp_path):
+    with secured_server("0.11") as gateway:
+        options = connection(tmp_path / "client", gateway.bootstrap, login(ROOT_USER))
+        gateway.create("orders", config={"retention.ms": "3600000"})
+        run("configs --alter --topic orders --add-config segment.ms=7200000", *options)
+        assert {"retention.ms": "3600000", "segment.ms": "7200000"}.items() <= gateway.config("orders").items()
+
+        assert "stores no ACLs" in run("acls --list", *options).stderr
+        assert "stores no ACLs" in run("acls --add --allow-principal User:app --topic orders", *options, code=1).stderr
 
 
 def test_a_removal_needs_a_yes_for_each_resource(side, user):
