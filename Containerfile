@@ -22,7 +22,7 @@ RUN apt-get update \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --system --uid 999 gateway \
     && install -d -o gateway -g root -m 775 /data
-# Health checks that were written for Kafka's image use nc, and the console tools run on kcat.
+# Health checks that were written for Kafka's image use nc, and users' scripts use kcat.
 RUN apt-get update && apt-get install -y --no-install-recommends kcat netcat-openbsd && rm -rf /var/lib/apt/lists/*
 COPY --from=build /source/build/release/iggy-gateway-kafka /source/build/release/iggy-gateway-kafka-import /usr/local/bin/
 # Apache's Helm chart starts the program by this path.
@@ -32,7 +32,7 @@ COPY packaging/image/with-settings /usr/local/sbin/iggy-gateway-kafka
 
 # The paths that Compose files and Testcontainers expect of Kafka's images.
 COPY packaging/image/kafka-run /etc/kafka/docker/run
-COPY packaging/image/kafka-console packaging/image/kafka-tool /etc/kafka/docker/
+COPY packaging/image/kafka-tool /etc/kafka/docker/
 # A new volume gets the mode of its directory, and a service may set Kafka's user, 1000:1000.
 # Testcontainers writes into /opt/kafka, and appends commands to Confluent's scripts, which skip them here.
 RUN install -d -o gateway -g root -m 1777 /var/lib/kafka /var/lib/kafka/data /tmp/kraft-combined-logs /tmp/kafka-logs \

@@ -3,7 +3,6 @@
  * program of its own so that the server does not link librdkafka. Exit codes: as the server's.
  * The commands topics and groups start it with their name and their arguments. An argument of local_broker.h can
  * come first.
- * The image's console tools start it with "with-kcat-settings ADDRESS CLIENT_FILE COMMAND...".
  */
 #include <errno.h>
 #include <stdio.h>
@@ -13,11 +12,11 @@
 #include "base/crash.h"
 #include "base/standard_streams.h"
 #include "cli/admin/admin.h"
-#include "cli/admin/kcat_settings.h"
 #include "cli/client/client_file.h"
 #include "cli/client/local_broker.h"
 #include "cli/client/option_values.h"
 #include "cli/import/job/job.h"
+#include "cli/records/records.h"
 
 #define WRONG_USE     2
 #define TIMEOUT_S     60
@@ -197,8 +196,10 @@ int main(int argc, char **argv) {
         code = topics_tool_run(argv + 1);
     else if (argc > 1 && strcmp(argv[1], "groups") == 0)
         code = groups_tool_run(argv + 1);
-    else if (argc > 4 && strcmp(argv[1], "with-kcat-settings") == 0)
-        kcat_settings_exec(argv[2], argv[3], argv + 4);
+    else if (argc > 1 && strcmp(argv[1], "produce") == 0)
+        code = produce_tool_run(argv + 1);
+    else if (argc > 1 && strcmp(argv[1], "consume") == 0)
+        code = consume_tool_run(argv + 1);
     else if (argc > 0 && take_options(argv))
         code = options[OPTION_TRANSLATE] ? translate(&job) : import(&job);
     state_close(job.state);

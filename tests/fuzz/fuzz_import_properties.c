@@ -19,7 +19,8 @@ static const char *variable(const char *name, const char *allowlist) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    const struct properties_context context = {str_of(size % 2 ? "oidc,sasl_gssapi" : ""), variable};
+    const struct properties_context context = {.features = str_of(size % 2 ? "oidc,sasl_gssapi" : ""),
+                                               .variable = variable};
     struct arena a;
     struct client_properties read = {0};
     arena_init(&a, NULL, 0, SIZE_MAX);

@@ -13,19 +13,11 @@
 #include "config/config_impl.h"
 
 static const struct app_command *const commands[] = {
-    &users_list_command,
-    &users_add_command,
-    &users_grant_command,
-    &users_revoke_command,
-    &users_passwd_command,
-    &users_delete_command,
-    &backup_command,
-    &verify_command,
-    &repair_command,
-    &import_command,
-    &topics_command,
-    &groups_command,
-    NULL,
+    &users_list_command,   &users_add_command,    &users_grant_command,
+    &users_revoke_command, &users_passwd_command, &users_delete_command,
+    &backup_command,       &verify_command,       &repair_command,
+    &import_command,       &topics_command,       &groups_command,
+    &produce_command,      &consume_command,      NULL,
 };
 
 /* The arguments that are neither options nor their values. */
@@ -69,13 +61,20 @@ void commands_print(const char *word, FILE *to) {
     }
 }
 
+static int own_option(const struct app_command *command, struct str name) {
+    for (int i = 0; i < COMMAND_OPTIONS_MAX; i++)
+        if (command->options[i].name && str_equal(name, str_of(command->options[i].name)))
+            return i;
+    return -1;
+}
+
 static void print_help(const struct app_command *command) {
     fputs("Usage: iggy-gateway-kafka ", stdout);
     print_synopsis(command, stdout);
     printf(" [--OPTION=VALUE]...\n\n%s\n", command->help);
 
     for (int i = 0; i < COMMAND_OPTIONS_MAX; i++) {
-        if (!command->options[i].name)
+        if (!command->options[i].name || own_option(command, str_of(command->options[i].name)) != i)
             continue;
 
         const char *value = command->options[i].value;
@@ -99,13 +98,6 @@ static struct command_words words_of(char **argv) {
             words.at[words.count - 1] = *each;
     }
     return words;
-}
-
-static int own_option(const struct app_command *command, struct str name) {
-    for (int i = 0; i < COMMAND_OPTIONS_MAX; i++)
-        if (command->options[i].name && str_equal(name, str_of(command->options[i].name)))
-            return i;
-    return -1;
 }
 
 /* The value of an option that is given again. NULL: out of memory. */

@@ -107,14 +107,36 @@ const struct app_command import_command = {
 
 /* ---- the commands with the syntax of Kafka's tools ---- */
 
-/* name: with one dash, since these commands take one or two. */
-static bool has_option(char **words, const char *name) {
-    for (; *words; words++) {
-        const char *word = *words + (strncmp(*words, "--", 2) == 0);
-        if (str_equal((struct str){word, (int32_t)strcspn(word, "=")}, str_of(name)))
-            return true;
+/* Whether the command line has the option with this id, under any of its names, with one dash or two. */
+static bool has_option(char **words, const char *id) {
+    static const struct {
+        const char *command, *id, *name;
+    } spellings[] = {
+#define TOOL_OPTION(id, name, ...) {TOOL_COMMAND, #id, name},
+#define TOOL_ALIAS(id, name)       {TOOL_COMMAND, #id, name},
+#include "cli/admin/options/all.def"
+    };
+
+    for (size_t i = 0; i < COUNT_OF(spellings); i++) {
+        if (strcmp(spellings[i].id, id) != 0 ||
+            (spellings[i].command && strcmp(spellings[i].command, words[0]) != 0))
+            continue;
+
+        for (char **each = words; *each; each++) {
+            const char *word = *each + (strncmp(*each, "--", 2) == 0);
+            if (str_equal((struct str){word, (int32_t)strcspn(word, "=")}, str_of(spellings[i].name + 1)))
+                return true;
+        }
     }
     return false;
+}
+
+/* A client file, or a property that asks for SSL or SASL. */
+static bool has_security_properties(char **words) {
+    for (char **each = words; *each; each++)
+        if (strcasestr(*each, "security.protocol=S"))
+            return true;
+    return has_option(words, "CLIENT_FILE");
 }
 
 /* local_broker_argument for a broker with this environment. */
@@ -144,10 +166,10 @@ static int run_tool(char **words) {
 
     struct arena arena;
     arena_init(&arena, NULL, 0, SIZE_MAX);
-    const size_t first = has_option(words, "-bootstrap-server") ? 1 : 2;
+    const size_t first = has_option(words, "SERVER") ? 1 : 2;
     char **argv = arena_take_array(&arena, char *, first + count + 1);
     if (argv) {
-        argv[1] = first == 2 ? find_local_broker(&arena, has_option(words, "-command-config")) : NULL;
+        argv[1] = first == 2 ? find_local_broker(&arena, has_security_properties(words)) : NULL;
         memcpy(argv + first, words, (count + 1) * sizeof *words);
     }
 
@@ -183,6 +205,41 @@ const struct app_command groups_command = {
     .options =
         {
 #include "cli/admin/options/groups.def"
+
+#include "cli/admin/options/connection.def"
+        },
+    .run_words = run_tool,
+};
+
+const struct app_command produce_command = {
+    .name = "produce",
+    .summary = "write each line of the standard input as a record",
+    .help = "Writes records to a running broker, with the options of kafka-console-producer.sh.\n"
+            "Example: echo hello | iggy-gateway-kafka produce --topic greetings\n\n"
+            "Reader properties: parse.key, parse.headers and ignore.error (true or false); key.separator,\n"
+            "headers.delimiter, headers.separator, headers.key.separator, null.marker and line.separator.\n"
+            "With an empty line.separator, the whole input is one record.\n",
+    .options =
+        {
+#include "cli/admin/options/produce.def"
+
+#include "cli/admin/options/connection.def"
+        },
+    .run_words = run_tool,
+};
+
+const struct app_command consume_command = {
+    .name = "consume",
+    .summary = "print the records of a topic",
+    .help =
+        "Reads records from a running broker, with the options and output of kafka-console-consumer.sh.\n"
+        "Example: iggy-gateway-kafka consume --topic greetings --from-beginning --max-messages 1\n\n"
+        "Formatter properties: print.timestamp, print.partition, print.offset, print.headers, print.key\n"
+        "and print.value (true or false); key.separator, line.separator, headers.separator, null.literal,\n"
+        "key.deserializer, value.deserializer and headers.deserializer.\n",
+    .options =
+        {
+#include "cli/admin/options/consume.def"
 
 #include "cli/admin/options/connection.def"
         },

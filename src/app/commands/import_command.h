@@ -5,4 +5,5 @@
 #include "app/commands/commands.h"
 
 extern const struct app_command import_command, topics_command, groups_command;
+extern const struct app_command produce_command, consume_command;
 #endif

@@ -103,7 +103,10 @@ const char *admin_arguments_read(struct arena *a, const char *command, char *con
     size_t words_count = 0;
     while (words[words_count])
         words_count++;
-    *out = (struct admin_arguments){0};
+    *out = (struct admin_arguments){.given = NEEDED_ARRAY(a, struct admin_given, words_count + 1)};
+
+    /* Scripts for the image's console tools may repeat any option, and give a value that begins with "--". */
+    const bool is_lenient = strcmp(command, "produce") == 0 || strcmp(command, "consume") == 0;
 
     while (*words) {
         const char *word = *words++;
@@ -119,15 +122,18 @@ const char *admin_arguments_read(struct arena *a, const char *command, char *con
             return MISTAKE(a, "the option %.*s is not supported", (int)strcspn(word, "= \t\r\n"), word);
 
         const char *form = options[i].value, *sign = strchr(word, '=');
-        const char *value = sign ? sign + 1 : form && *words && strncmp(*words, "--", 2) != 0 ? *words++ : "";
+        const bool takes_next =
+            form && *words && (strncmp(*words, "--", 2) != 0 || (is_lenient && form[0] != '['));
+        const char *value = sign ? sign + 1 : takes_next ? *words++ : "";
         if (form ? !value[0] && form[0] != '[' : sign != NULL)
             return MISTAKE(a, "%s %s value", options[i].name, form ? "needs a" : "takes no");
-        if (out->value[i] && form && !strstr(form, "..."))
+        if (out->value[i] && form && !strstr(form, "...") && !is_lenient)
             return MISTAKE(a, "%s is given twice", options[i].name);
 
         if (!out->values[i].items)
             out->values[i].items = NEEDED_ARRAY(a, const char *, words_count);
         out->value[i] = out->values[i].items[out->values[i].count++] = value;
+        out->given[out->given_count++] = (struct admin_given){(enum admin_option)i, value};
     }
     return take_action(a, command, out);
 }

@@ -30,11 +30,19 @@ struct admin_names {
     int count;
 };
 
+struct admin_given {
+    enum admin_option option;
+    const char *value;
+};
+
 struct admin_arguments {
     enum admin_action action;              /* DO_ANY for a command without actions */
     const char *value[ARGS_COUNT];         /* NULL: not given; "": given without a value */
     struct admin_names values[ARGS_COUNT]; /* all of a repeated option */
     bool has_stray_words;                  /* which belong to no option */
+
+    struct admin_given *given; /* all options, in the order of the command line */
+    int given_count;
 };
 
 /* words: those after the command, up to NULL; *out borrows them. Returns NULL, or the mistake. */

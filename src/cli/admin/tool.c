@@ -62,24 +62,30 @@ __attribute__((noreturn)) static void give_up(struct admin_tool *t) {
     _exit(1);
 }
 
-void tool_connect(struct admin_tool *t) {
+void tool_choose_broker(struct admin_tool *t, struct setting_list overrides) {
     const char *address = t->args.value[ARG_SERVER], *file = t->args.value[ARG_CLIENT_FILE];
     const int64_t timeout_ms = tool_number(t, ARG_TIMEOUT, 1, TIMEOUT_MS_MAX, TIMEOUT_MS);
     t->side = (struct import_side){.name = "broker",
                                    .option = "--command",
                                    .address = address ? option_parse_addresses(&t->arena, address) : NULL,
                                    .timeout_ms = timeout_ms,
-                                   .client_id = TOOL_TEXT(t, "iggy-gateway-kafka-%s", t->command)};
+                                   .client_id = TOOL_TEXT(t, "iggy-gateway-kafka-%s", t->command),
+                                   .overrides = overrides};
     if (address && !t->side.address)
         tool_refuse(t, "--bootstrap-server needs HOST:PORT, or several with commas");
-    if (file && !client_file_read(&t->arena, &t->side, file))
+    if ((file || overrides.count > 0) && !client_file_read(&t->arena, &t->side, file))
         _exit(WRONG_USE);
     if (!t->side.address)
         t->side.address = local_broker_address();
     if (!t->side.address)
         _exit(WRONG_USE);
+}
 
-    const int64_t deadline_ms = clock_ms() + timeout_ms;
+void tool_connect(struct admin_tool *t) {
+    if (!t->side.address)
+        tool_choose_broker(t, (struct setting_list){0});
+
+    const int64_t timeout_ms = t->side.timeout_ms, deadline_ms = clock_ms() + timeout_ms;
     t->metadata = side_metadata(&t->side, SIDE_PEEKER, timeout_ms < SILENT_MS ? timeout_ms : SILENT_MS);
     if (!t->metadata && !t->side.refuses_login && clock_ms() < deadline_ms) {
         report_note("waiting for the broker at %s: %s", t->side.address, t->side.last_reason);

@@ -36,6 +36,12 @@ void tool_refuse(const struct admin_tool *t, const char *mistake) __attribute__(
 /* The value of an option, or `absent`. Refuses a value outside min to max. */
 int64_t tool_number(struct admin_tool *t, enum admin_option option, int64_t min, int64_t max, int64_t absent);
 
+/*
+ * Sets t->side from the options and the client file, whose keys the overrides replace. A mistake ends the
+ * process. tool_connect calls it if the command has not.
+ */
+void tool_choose_broker(struct admin_tool *t, struct setting_list overrides);
+
 /* Waits for the broker up to --timeout, also while its name does not resolve. A failure ends the process. */
 void tool_connect(struct admin_tool *t);
 

@@ -174,15 +174,16 @@ static const char *give_setting(struct client_file *f, struct backend_setting s)
 }
 
 static const char *read_settings(struct client_file *f, const char *path) {
-    const struct properties_context context = {library_features(f->arena), variable};
+    const struct properties_context context = {library_features(f->arena), variable, f->side->overrides};
     struct client_properties properties;
-    struct str text = {0};
-    const char *problem = read_file(f, path, PROPERTIES_BYTES_MAX, &text);
+    struct str text = STR("");
+    const char *problem = path ? read_file(f, path, PROPERTIES_BYTES_MAX, &text) : NULL;
     if (!problem)
         problem = properties_read(f->arena, &context, text, &properties);
     if (problem)
         return problem;
 
+    f->side->all_properties = properties.all;
     if (!f->side->address && properties.address_problem)
         return properties.address_problem;
     if (!f->side->address)
@@ -214,7 +215,10 @@ bool client_file_read(struct arena *a, struct import_side *side, const char *pat
         problem =
             TEXT(&f, "librdkafka %s does not accept the key %s, or its value", rd_kafka_version_str(), key);
 
-    if (problem)
+    if (problem && side->overrides.count > 0)
+        report_error("the client properties are not valid: %s. Check %s-property%s%s", problem, side->option,
+                     path ? " and " : "", path ? path : "");
+    else if (problem)
         report_error("%s-config %s: %s", side->option, path, problem);
     return !problem;
 }

@@ -282,6 +282,17 @@ static void read_address(struct arena *a, const struct properties_context *conte
     assert(!out->address || !out->address_problem);
 }
 
+static struct setting_list with_overrides(struct arena *a, struct setting_list all,
+                                          struct setting_list more) {
+    struct backend_setting *items = NEEDED_ARRAY(a, struct backend_setting, all.count + more.count + 1);
+    for (int32_t i = 0; i < all.count; i++)
+        items[i] = all.items[i];
+
+    for (int32_t i = 0; i < more.count; i++)
+        properties_put(items, &all.count, more.items[i].key, more.items[i].value);
+    return (struct setting_list){items, all.count};
+}
+
 const char *properties_read(struct arena *a, const struct properties_context *context, struct str text,
                             struct client_properties *out) {
     if (text.len > PROPERTIES_BYTES_MAX || memchr(text.ptr, '\0', (size_t)text.len))
@@ -289,6 +300,7 @@ const char *properties_read(struct arena *a, const struct properties_context *co
 
     struct setting_list all = {0};
     const char *problem = properties_parse(a, text, &all);
+    all = with_overrides(a, all, context->overrides);
 
     struct properties_result r = {.arena = a,
                                   .items = NEEDED_ARRAY(a, struct backend_setting, all.count + 1),
@@ -306,7 +318,8 @@ const char *properties_read(struct arena *a, const struct properties_context *co
     if (problem)
         return problem;
 
-    *out = (struct client_properties){.settings = {r.items, r.count}, .notes = {r.notes, r.notes_count}};
+    *out = (struct client_properties){
+        .settings = {r.items, r.count}, .all = all, .notes = {r.notes, r.notes_count}};
     read_address(a, context, all, out);
     return NULL;
 }

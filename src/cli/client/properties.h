@@ -12,11 +12,14 @@ struct properties_context {
 
     /* A variable of the environment. NULL: it is not set, or allowlist is a pattern that does not match. */
     const char *(*variable)(const char *name, const char *allowlist);
+
+    struct setting_list overrides; /* terminated texts that replace or add to the keys of the file */
 };
 
 /* Terminated texts in the arena. */
 struct client_properties {
     struct setting_list settings;
+    struct setting_list all;     /* each key of the file and the overrides, untranslated */
     struct setting_list notes;   /* a key, and how its effect differs from what the file suggests */
     const char *address;         /* bootstrap.servers, as option_parse_addresses returns it; NULL: none */
     const char *address_problem; /* why the broker that the file names cannot be used; or NULL */

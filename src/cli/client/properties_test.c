@@ -29,7 +29,7 @@ static const char *variable(const char *name, const char *allowlist) {
 /* The result is valid until the next call. Notes follow the settings as "note:key|". */
 static const char *outcome(struct str text, bool *is_refused_out) {
     static char result[1000];
-    const struct properties_context context = {str_of(features), variable};
+    const struct properties_context context = {.features = str_of(features), .variable = variable};
     struct arena a;
     struct client_properties read = {0};
     arena_init(&a, NULL, 0, SIZE_MAX);

@@ -153,12 +153,26 @@ static rd_kafka_resp_err_t on_writer(rd_kafka_t *client, const rd_kafka_conf_t *
     return rd_kafka_interceptor_add_on_response_received(client, "import", on_response, s);
 }
 
+static void set_connection(rd_kafka_conf_t *conf, const struct import_side *s) {
+    set_all(conf, all_clients, COUNT_OF(all_clients));
+    rd_kafka_conf_set(conf, "bootstrap.servers", s->address, NULL, 0);
+    if (s->client_id)
+        rd_kafka_conf_set(conf, "client.id", s->client_id, NULL, 0);
+    set_properties(conf, s->properties);
+    rd_kafka_conf_set_log_cb(conf, NULL);
+}
+
+rd_kafka_conf_t *side_conf_new(const struct import_side *s) {
+    rd_kafka_conf_t *conf = rd_kafka_conf_new();
+    set_connection(conf, s);
+    return conf;
+}
+
 rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
     if (s->clients[role])
         return s->clients[role];
 
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
-    set_all(conf, all_clients, COUNT_OF(all_clients));
     if (role == SIDE_WRITER) {
         set_all(conf, producers, COUNT_OF(producers));
         rd_kafka_conf_set_events(conf, RD_KAFKA_EVENT_DR);
@@ -170,10 +184,7 @@ rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
     }
     rd_kafka_conf_set(conf, "isolation.level", role == SIDE_PEEKER ? "read_uncommitted" : "read_committed",
                       NULL, 0);
-    rd_kafka_conf_set(conf, "bootstrap.servers", s->address, NULL, 0);
-    if (s->client_id)
-        rd_kafka_conf_set(conf, "client.id", s->client_id, NULL, 0);
-    set_properties(conf, s->properties);
+    set_connection(conf, s);
 
     if (role == SIDE_WRITER && !s->may_resend) {
         set_all(conf, without_retries, COUNT_OF(without_retries));
@@ -187,7 +198,6 @@ rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
 
     rd_kafka_conf_set_opaque(conf, s);
     rd_kafka_conf_set_error_cb(conf, role == SIDE_GROUPS ? NULL : on_error);
-    rd_kafka_conf_set_log_cb(conf, NULL);
 
     char reason[SIDE_REASON_BYTES];
     s->clients[role] = rd_kafka_new(role == SIDE_WRITER ? RD_KAFKA_PRODUCER : RD_KAFKA_CONSUMER, conf, reason,

@@ -42,6 +42,9 @@ struct import_side {
     int64_t timeout_ms;    /* without progress */
     const char *client_id; /* NULL: that of import */
 
+    /* For client_file_read: keys from the command line, which replace the file's; and all keys, untranslated. */
+    struct setting_list overrides, all_properties;
+
     rd_kafka_t *clients[SIDE_ROLES];
     int32_t waves[SIDE_ROLES];           /* for which each client is used; 0: none yet */
     char last_reason[SIDE_REASON_BYTES]; /* the last error of a connection, in the library's words */
@@ -68,6 +71,9 @@ extern volatile sig_atomic_t import_ends_in_order, import_is_ending;
 
 /* Checks the properties without connecting. Returns NULL, or the first key that librdkafka refuses. */
 const char *side_refused_key(const struct import_side *s);
+
+/* The settings of the connection, without callbacks, for a client that the caller creates and owns. */
+rd_kafka_conf_t *side_conf_new(const struct import_side *s);
 
 /* The client, created at the first use. Ends the process if its certificates or keys cannot be loaded. */
 rd_kafka_t *side_client(struct import_side *s, enum side_role role);

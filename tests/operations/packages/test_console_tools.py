@@ -36,7 +36,9 @@ class Tools:
         self.is_ours, self.address, self.stack, self.topic = is_ours, address, stack, secrets.token_hex(6)
 
     def start(self, role, options="", **streams):
-        ours, kafkas = [ROOT / "packaging/image/kafka-console", role], [ROOT / "tests/peers/kafka-tool.sh", f"kafka-console-{role}"]
+        # The image's script takes the tool's name from that of its link.
+        ours = ["bash", "-c", f". {ROOT}/packaging/image/kafka-tool", f"kafka-console-{role}.sh"]
+        kafkas = [ROOT / "tests/peers/kafka-tool.sh", f"kafka-console-{role}"]
         words = ["--bootstrap-server", self.address, *["--topic", self.topic] * ("--include" not in options), *shlex.split(options)]
         environment = ["env", "--default-signal", f"PATH={Path(binary()).parent}:{os.environ['PATH']}"]
 
@@ -100,9 +102,8 @@ def test_each_line_becomes_a_record(tools, options, text, code, records):
 
 @both
 def test_an_empty_line_is_a_record(tools):
-    """kcat cannot send an empty value without a key."""
     assert ends(tools.start("producer"), text=b"\n") == b""
-    assert tools.stored() == [("" if tools.is_ours else None, "")]
+    assert tools.stored() == [(None, "")]
 
 
 @both
@@ -234,14 +235,26 @@ def test_a_closed_output_ends_the_consumer(tools):
     assert consumer.wait(120) == 1
 
 
-def test_other_options_are_refused_by_name(tools, tmp_path):
+def test_other_options_are_refused_by_name(tools):
     assert b"--from-beginning" in ends(tools.start("consumer", "--help"))
-    for role, options in ("producer", "--from-beginning"), ("consumer", "--max-messages"), ("consumer", "--property print.headers=true"):
-        ends(tools.start(role, options), 2, says=f"not support {options.partition('=')[0]},")
+    for role, options, says in (
+        ("producer", "--from-beginning", "--from-beginning is not supported"),
+        ("consumer", "--max-messages", "--max-messages needs a value"),
+        ("consumer", "--property print.epoch=true", "print.epoch is not supported"),
+        ("producer", "--producer-property transactional.id=a", "transactional.id is not supported"),
+    ):
+        ends(tools.start(role, options), 2, says=says)
 
-    for line, code in ("group.id=g", 2), ("sasl.password=" + "x" * 600, 1):
-        (tmp_path / "file").write_text(line)
-        ends(tools.start("consumer", f"--consumer.config {tmp_path}/file"), code, says=line.partition("=")[0])
+
+def test_the_last_of_repeated_options_counts(tools):
+    """Kafka's tools refuse these lines, but the image has always taken them."""
+    producer = "--compression-codec lz4 --producer.property compression.type=none --producer-config /dev/null --command-property enable.auto.commit=f"
+    ends(tools.start("producer", f"--broker-list {tools.address} --topic {tools.topic} {producer}"), text=b"a\rb\r")
+
+    consumer = "--command-property auto.offset.reset=latest --from-beginning --max-messages 9 --max-messages 01 --consumer.property acks=1"
+    group = f"--consumer-config /dev/null --group --other --consumer-property group.id={tools.topic}"
+    assert ends(tools.start("consumer", f"{consumer} {group} --property value.deserializer=my.StringDeserializer")) == b"a\rb\n"
+    assert tools.committed() == 1
 
 
 def test_a_refused_request_fails_the_tool(tools):

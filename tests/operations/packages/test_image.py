@@ -128,7 +128,7 @@ def test_init_services_run_their_programs(start):
 
     assert start(command=["topics", "--list", "--bootstrap-server=kafka:9092"]).ends(0).split() == ["a", "b", "c"]
     start(command=["groups", "--list", "--bootstrap-server=kafka:9092"]).ends(0)
-    for words in (["kafka-acls.sh"], ["kafka-cluster.sh", "unregister"]):
+    for words in (["kafka-get-offsets.sh"], ["kafka-cluster.sh", "unregister"]):
         assert "a container of apache/kafka" in start(command=[f"{BIN}/{words[0]}", *words[1:]]).ends(2)
 
 

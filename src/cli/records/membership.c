@@ -1,0 +1,176 @@
+/*
+ * consume --group. The library commits nothing by itself: it has fetched more than the command has printed.
+ * The positions of the printer are committed at intervals, before a rebalance, and at the end.
+ */
+#include "base/clock.h"
+#include "cli/records/consume.h"
+
+#define LEAVE_MS 5000
+
+static bool has_news(const struct consume_tool *c) {
+    const rd_kafka_topic_partition_list_t *positions = c->printer.positions;
+    for (int i = 0; positions && i < positions->cnt; i++)
+        if (positions->elems[i].offset != c->committed->elems[i].offset)
+            return true;
+    return false;
+}
+
+static rd_kafka_resp_err_t first_error(const rd_kafka_topic_partition_list_t *list) {
+    for (int i = 0; list && i < list->cnt; i++)
+        if (list->elems[i].err)
+            return list->elems[i].err;
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+static rd_kafka_resp_err_t commit(struct consume_tool *c) {
+    printer_flush(&c->printer);
+    if (!has_news(c))
+        return RD_KAFKA_RESP_ERR_NO_ERROR;
+
+    /* Unlike rd_kafka_commit, this has a time limit. */
+    rd_kafka_queue_t *queue = rd_kafka_queue_new(c->client.kafka);
+    rd_kafka_resp_err_t error =
+        rd_kafka_commit_queue(c->client.kafka, c->printer.positions, queue, NULL, NULL);
+    rd_kafka_event_t *result = error ? NULL : rd_kafka_queue_poll(queue, (int)c->client.tool.side.timeout_ms);
+    if (!error)
+        error = result ? rd_kafka_event_error(result) : RD_KAFKA_RESP_ERR__TIMED_OUT;
+    if (!error)
+        error = first_error(rd_kafka_event_topic_partition_list(result));
+    rd_kafka_event_destroy(result);
+    rd_kafka_queue_destroy(queue);
+
+    for (int i = 0; !error && i < c->committed->cnt; i++)
+        c->committed->elems[i].offset = c->printer.positions->elems[i].offset;
+    return error;
+}
+
+/* The last commit for the current assignment. */
+static void release_positions(struct consume_tool *c) {
+    const rd_kafka_resp_err_t error = commit(c);
+    if (error) {
+        report_error(
+            "the offsets of the group %s are not committed: %s. The group will get some of the printed "
+            "records again",
+            c->group, rd_kafka_err2str(error));
+        c->client.tool.has_failed = true;
+    }
+
+    if (c->printer.positions) {
+        rd_kafka_topic_partition_list_destroy(c->printer.positions);
+        rd_kafka_topic_partition_list_destroy(c->committed);
+    }
+    c->printer.positions = c->committed = NULL;
+}
+
+/* Sets the offsets in *starts to the committed ones, and where the group has none, to c->start_offset. */
+static rd_kafka_resp_err_t find_starts(struct consume_tool *c, rd_kafka_topic_partition_list_t *starts) {
+    rd_kafka_t *kafka = c->client.kafka;
+    for (int i = 0; i < c->committed->cnt; i++)
+        c->committed->elems[i].err = RD_KAFKA_RESP_ERR_NO_ERROR;
+
+    rd_kafka_resp_err_t error = rd_kafka_committed(kafka, c->committed, side_call_ms(&c->client.tool.side));
+    if (error || (error = first_error(c->committed)))
+        return error;
+
+    rd_kafka_topic_partition_list_t *missing = rd_kafka_topic_partition_list_new(0);
+    for (int i = 0; i < starts->cnt; i++) {
+        rd_kafka_topic_partition_t *each = &starts->elems[i];
+        each->offset = c->committed->elems[i].offset;
+        if (each->offset < 0 && c->start_offset != RD_KAFKA_OFFSET_INVALID)
+            rd_kafka_topic_partition_list_add(missing, each->topic, each->partition)->offset =
+                c->start_offset;
+    }
+
+    if (missing->cnt > 0)
+        error = rd_kafka_offsets_for_times(kafka, missing, side_call_ms(&c->client.tool.side));
+    error = error ? error : first_error(missing);
+    for (int i = 0; !error && i < missing->cnt; i++)
+        rd_kafka_topic_partition_list_set_offset(starts, missing->elems[i].topic, missing->elems[i].partition,
+                                                 missing->elems[i].offset);
+
+    rd_kafka_topic_partition_list_destroy(missing);
+    return error;
+}
+
+/*
+ * As in Java, a partition without a printed record gets a committed offset too. Otherwise the next run would
+ * start at its new end, and skip the records that have come in between.
+ */
+static void take_positions(struct consume_tool *c, rd_kafka_topic_partition_list_t *assigned) {
+    assert(!c->printer.positions && !c->committed);
+    const int64_t deadline_ms = clock_ms() + c->client.tool.side.timeout_ms;
+    c->committed = rd_kafka_topic_partition_list_copy(assigned);
+
+    rd_kafka_resp_err_t error;
+    while ((error = find_starts(c, assigned)) && !record_stop_signal && side_may_repeat(error, deadline_ms))
+        continue;
+
+    c->printer.positions = rd_kafka_topic_partition_list_copy(error ? c->committed : assigned);
+    if (error) {
+        report_error("the offsets of the group %s cannot be read: %s. Check the user's permissions, and the "
+                     "broker's log",
+                     c->group, rd_kafka_err2str(error));
+        c->printer.has_stopped = c->client.tool.has_failed = true;
+    }
+}
+
+static void on_rebalance(rd_kafka_t *kafka, rd_kafka_resp_err_t event,
+                         rd_kafka_topic_partition_list_t *partitions, void *opaque) {
+    struct consume_tool *c = opaque;
+    const bool is_assignment = event == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
+    release_positions(c);
+
+    if (is_assignment && partitions->cnt > 0 && c->commit_interval_ms >= 0 && !c->is_leaving)
+        take_positions(c, partitions);
+    rd_kafka_assign(kafka, is_assignment ? partitions : NULL);
+    c->is_joining &= !is_assignment;
+}
+
+void membership_configure(struct consume_tool *c) {
+    record_client_set(&c->client, "enable.partition.eof", "true");
+    rd_kafka_conf_set_rebalance_cb(c->client.conf, on_rebalance);
+}
+
+void membership_subscribe(struct consume_tool *c) {
+    assert(c->group && c->topics_count > 0);
+    rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(c->topics_count);
+    for (int32_t i = 0; i < c->topics_count; i++)
+        rd_kafka_topic_partition_list_add(topics, rd_kafka_topic_name(c->topics[i].handle),
+                                          RD_KAFKA_PARTITION_UA);
+
+    const rd_kafka_resp_err_t error = rd_kafka_subscribe(c->client.kafka, topics);
+    rd_kafka_topic_partition_list_destroy(topics);
+    if (error) {
+        report_error("the group %s cannot be joined: %s", c->group, rd_kafka_err2str(error));
+        c->printer.has_stopped = c->client.tool.has_failed = true;
+    }
+}
+
+void membership_commit_if_due(struct consume_tool *c, int64_t now_ms) {
+    if (!c->printer.positions || now_ms < c->commit_due_ms)
+        return;
+
+    const rd_kafka_resp_err_t error = commit(c);
+    if (error && error != RD_KAFKA_RESP_ERR_REBALANCE_IN_PROGRESS)
+        report_note("a commit has failed, and will be repeated: %s", rd_kafka_err2str(error));
+    c->commit_due_ms = clock_ms() + c->commit_interval_ms;
+}
+
+void membership_end(struct consume_tool *c) {
+    rd_kafka_t *kafka = c->client.kafka;
+    c->is_leaving = true;
+    release_positions(c);
+
+    /* Without this, the next member would wait for the session to expire. rd_kafka_consumer_close can hang. */
+    const int64_t deadline_ms = clock_ms() + LEAVE_MS;
+    rd_kafka_queue_t *queue = rd_kafka_queue_get_consumer(kafka);
+    rd_kafka_error_t *error = rd_kafka_consumer_close_queue(kafka, queue);
+    while (!error && !rd_kafka_consumer_closed(kafka) && clock_ms() < deadline_ms) {
+        rd_kafka_message_t *message = rd_kafka_consumer_poll(kafka, 1);
+        if (message)
+            rd_kafka_message_destroy(message);
+    }
+
+    rd_kafka_error_destroy(error);
+    rd_kafka_queue_destroy(queue);
+}

@@ -1,0 +1,311 @@
+/* The command produce. */
+#include <ctype.h>
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cli/records/lines.h"
+#include "cli/records/record_client.h"
+#include "cli/records/records.h"
+
+#define REQUEST_BYTES   1048576 /* Java's max.request.size */
+#define BUFFER_BYTES    (32 << 20)
+#define BATCH_BYTES     1000000
+#define DELIVERY_MS     60000
+#define IN_FLIGHT_MAX   5
+#define SILENT_MS       2000 /* of the wait for the topic, before a note */
+#define TOPIC_PAUSE_US  20000
+#define NAMED_LINES_MAX 10 /* further lines that fail are only counted */
+
+struct produce_tool {
+    struct record_client client; /* first: it is the opaque of the callbacks */
+    struct line_input input;
+    struct line_form form;
+    rd_kafka_topic_t *topic; /* from the first record */
+    int64_t lines_count, failed_count;
+};
+
+/* ---- options ---- */
+
+/* Kafka's tool takes a regular expression. Only those that mean one fixed text are accepted. */
+static struct str fixed_text_of(struct admin_tool *t, struct str pattern) {
+    char *text = TOOL_TEXT(t, "%s", pattern.ptr), *end = text;
+    bool is_fixed = pattern.len > 0;
+
+    for (const char *at = pattern.ptr; *at && is_fixed; at++) {
+        const bool is_escaped = *at == '\\' && ispunct((unsigned char)at[1]);
+        is_fixed = is_escaped || !strchr("\\.[{()*+?^$|", *at);
+        at += is_escaped;
+        *end++ = *at;
+    }
+
+    if (!is_fixed)
+        tool_refuse(t,
+                    "a regular expression in headers.separator is not supported. Give a fixed text, with a "
+                    "backslash before a character such as |");
+    return (struct str){text, (int32_t)(end - text)};
+}
+
+static void read_form(struct produce_tool *p) {
+    struct admin_tool *t = &p->client.tool;
+    struct line_form *f = &p->form;
+    *f = (struct line_form){.key_separator = STR("\t"),
+                            .headers_delimiter = STR("\t"),
+                            .headers_key_separator = STR(":"),
+                            .headers_separator = STR(","),
+                            .null_marker = STR_NULL};
+    p->input.separator = STR_NULL;
+
+    const struct record_property known[] = {
+        {"parse.key", .flag = &f->has_key},
+        {"parse.headers", .flag = &f->has_headers},
+        {"ignore.error", .flag = &f->ignores_errors},
+        {"key.separator", .text = &f->key_separator},
+        {"headers.delimiter", .text = &f->headers_delimiter},
+        {"headers.separator", .text = &f->headers_separator},
+        {"headers.key.separator", .text = &f->headers_key_separator},
+        {"null.marker", .text = &f->null_marker},
+        {"line.separator", .text = &p->input.separator},
+    };
+    record_properties_read(t, ARG_READER_PROPERTY, known, COUNT_OF(known));
+    f->headers_separator = fixed_text_of(t, f->headers_separator);
+
+    const struct str marks[] = {f->headers_delimiter, f->headers_separator, f->headers_key_separator,
+                                f->null_marker};
+    for (size_t i = 0; i < COUNT_OF(marks); i++)
+        for (size_t j = 0; j < i; j++)
+            if (str_equal(marks[i], marks[j]))
+                tool_refuse(t, "headers.delimiter, headers.separator, headers.key.separator and null.marker "
+                               "must differ");
+    if (str_equal(f->key_separator, f->null_marker))
+        tool_refuse(t, "key.separator and null.marker must differ");
+}
+
+static void set_number(struct record_client *c, const char *key, int64_t number, int64_t max) {
+    record_client_set(c, key, TOOL_TEXT(&c->tool, "%" PRId64, number < 1 ? 1 : number > max ? max : number));
+}
+
+/* The library's reading of a number that the conf has. */
+static int64_t conf_number(const struct record_client *c, const char *key) {
+    char text[32] = "";
+    size_t size = sizeof text;
+    rd_kafka_conf_get(c->conf, key, text, &size);
+    return (int64_t)strtod(text, NULL);
+}
+
+static void configure(struct produce_tool *p) {
+    struct record_client *c = &p->client;
+    record_client_set(c, "partitioner", "murmur2_random");
+
+    /* As with Java's client, a short input without keys goes to one partition, and so keeps its order. */
+    record_client_set(c, "sticky.partitioning.linger.ms", "100");
+    set_number(c, "batch.size", record_client_number(c, "batch.size", BATCH_BYTES), INT32_MAX);
+    if (!record_client_given(c, "delivery.timeout.ms"))
+        set_number(c, "message.timeout.ms", DELIVERY_MS + conf_number(c, "linger.ms"), INT32_MAX);
+
+    if (!record_client_given(c, "max.request.size"))
+        set_number(c, "message.max.bytes", REQUEST_BYTES, INT32_MAX);
+    p->input.line_bytes_max = (int32_t)conf_number(c, "message.max.bytes");
+
+    /* The largest record must fit into the queue, or the command would wait for room forever. */
+    const int64_t buffer_bytes = record_client_number(c, "buffer.memory", BUFFER_BYTES);
+    const int64_t queue_bytes =
+        buffer_bytes > p->input.line_bytes_max ? buffer_bytes : p->input.line_bytes_max;
+    set_number(c, "queue.buffering.max.kbytes", queue_bytes / 1024 + 1, INT32_MAX / 1024);
+
+    /* Without idempotence, a retry keeps the order only if no later request is in flight. */
+    const bool is_idempotent = record_client_flag(c, "enable.idempotence", true) &&
+                               conf_number(c, "request.required.acks") == -1 && conf_number(c, "retries") > 0;
+    record_client_set(c, "enable.idempotence", is_idempotent ? "true" : "false");
+    set_number(c, "max.in.flight",
+               record_client_number(c, "max.in.flight.requests.per.connection", IN_FLIGHT_MAX),
+               is_idempotent ? IN_FLIGHT_MAX : 1);
+}
+
+/* ---- records ---- */
+
+static void fail_line(struct produce_tool *p, int64_t number, rd_kafka_resp_err_t error, bool may_be_stored) {
+    p->client.tool.has_failed = true;
+    if (p->failed_count++ >= NAMED_LINES_MAX)
+        return;
+
+    const char *reason = rd_kafka_err2str(error);
+    if (may_be_stored)
+        report_error("line %" PRId64
+                     " may not be stored: %s. Read the end of the topic before you send it again",
+                     number, reason);
+    else
+        report_error("line %" PRId64 " is not stored: %s. %s", number, reason,
+                     error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE
+                         ? "Check the property max.request.size, and that the record and --batch-size fit "
+                           "into the topic's max.message.bytes"
+                     : error == RD_KAFKA_RESP_ERR_INVALID_RECORD
+                         ? "A compacted topic needs a key in each record"
+                         : "Check the broker's log, and send it again");
+}
+
+static void on_delivery(rd_kafka_t *kafka, const rd_kafka_message_t *message, void *opaque) {
+    (void)kafka;
+    if (message->err)
+        fail_line(opaque, (intptr_t)message->_private, message->err,
+                  !side_error_is_final(message->err) &&
+                      rd_kafka_message_status(message) != RD_KAFKA_MSG_STATUS_NOT_PERSISTED);
+}
+
+/* As in Kafka's tool, only a record creates the topic. */
+static void open_topic(struct produce_tool *p) {
+    struct record_client *c = &p->client;
+    const char *name = c->tool.args.value[ARG_PRODUCE_TOPIC];
+    const int64_t begin_ms = clock_ms();
+    p->topic = rd_kafka_topic_new(c->kafka, name, NULL);
+    if (!p->topic)
+        tool_refuse(&c->tool, "the name in --topic is too long");
+
+    int32_t partitions_count = 0;
+    for (rd_kafka_resp_err_t error; (error = record_topic_look_up(c->kafka, p->topic, &partitions_count));) {
+        if (clock_ms() - begin_ms >= c->tool.side.timeout_ms || record_stop_is_overdue)
+            report_fatal("nothing is sent, because the topic %s is not available: %s. If it does not exist, "
+                         "create it with iggy-gateway-kafka topics --create",
+                         name, rd_kafka_err2str(error));
+        if (clock_ms() - begin_ms >= SILENT_MS)
+            report_note("waiting for the topic %s: %s", name, rd_kafka_err2str(error));
+        usleep(clock_ms() - begin_ms < SILENT_MS ? TOPIC_PAUSE_US : RECORD_POLL_MS * 1000);
+    }
+}
+
+static const char *pointer_of(struct str part) {
+    return part.len < 0 ? NULL : part.ptr;
+}
+
+static size_t size_of(struct str part) {
+    return part.len < 0 ? 0 : (size_t)part.len;
+}
+
+static rd_kafka_resp_err_t enqueue(struct produce_tool *p, struct line_record r) {
+    /* NOLINTNEXTLINE(performance-no-int-to-ptr): the line's number is all that a delivery report needs */
+    void *number = (void *)(intptr_t)p->lines_count;
+    rd_kafka_headers_t *headers = r.headers.len < 0 ? NULL : rd_kafka_headers_new(1);
+    for (struct str name, value; line_next_header(&p->form, &r.headers, &name, &value);)
+        rd_kafka_header_add(headers, name.ptr, name.len, pointer_of(value), (ssize_t)size_of(value));
+
+    const rd_kafka_resp_err_t error =
+        rd_kafka_producev(p->client.kafka, RD_KAFKA_V_RKT(p->topic), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
+                          RD_KAFKA_V_KEY(pointer_of(r.key), size_of(r.key)),
+                          RD_KAFKA_V_VALUE((void *)pointer_of(r.value), size_of(r.value)),
+                          RD_KAFKA_V_OPAQUE(number), RD_KAFKA_V_HEADERS(headers), RD_KAFKA_V_END);
+    if (error && headers)
+        rd_kafka_headers_destroy(headers);
+    return error;
+}
+
+/* Each record ends within delivery.timeout.ms. */
+static void flush(struct produce_tool *p) {
+    while (rd_kafka_flush(p->client.kafka, RECORD_POLL_MS) == RD_KAFKA_RESP_ERR__TIMED_OUT)
+        if (record_stop_is_overdue)
+            report_note("waiting for the broker to confirm the last records; a second signal does not wait");
+}
+
+/* False: the command stops at this line. */
+static bool send_line(struct produce_tool *p, struct str line) {
+    struct line_record record;
+    const char *problem = line_parse(&p->form, line, &record);
+    if (problem) {
+        report_error("%s on line number %" PRId64
+                     ". Only the lines before it are sent; correct that line, or "
+                     "--reader-property",
+                     problem, p->lines_count);
+        p->client.tool.has_failed = true;
+        return false;
+    }
+
+    if (!p->topic)
+        open_topic(p);
+    rd_kafka_resp_err_t error;
+    while ((error = enqueue(p, record)) == RD_KAFKA_RESP_ERR__QUEUE_FULL)
+        rd_kafka_poll(p->client.kafka, RECORD_POLL_MS);
+
+    /* After a fatal error, the producer refuses all records. */
+    const bool is_fatal = error == RD_KAFKA_RESP_ERR__FATAL;
+    if (error)
+        fail_line(p, p->lines_count, is_fatal ? rd_kafka_fatal_error(p->client.kafka, NULL, 0) : error,
+                  false);
+    return !is_fatal;
+}
+
+/* Sends the complete lines of the input. False: the command stops. */
+static bool send_lines(struct produce_tool *p, bool is_at_end) {
+    const bool is_sync = p->client.tool.args.value[ARG_SYNC] != NULL;
+    struct str line;
+
+    for (enum line_outcome outcome; (outcome = line_input_next(&p->input, is_at_end, &line)) != LINE_NONE;) {
+        p->lines_count++;
+        if (outcome == LINE_TOO_LONG)
+            fail_line(p, p->lines_count, RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, false);
+        else if (!send_line(p, line))
+            return false;
+
+        if (is_sync)
+            flush(p);
+        if (is_sync && p->failed_count > 0)
+            return false;
+    }
+    return !is_at_end;
+}
+
+/* Until the input ends, a line cannot be parsed, or a signal comes. */
+static void send_input(struct produce_tool *p) {
+    const bool has_prompt = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
+    int64_t prompted_count = -1;
+
+    while (!record_stop_signal) {
+        if (has_prompt && prompted_count < p->lines_count)
+            (void)!write(STDOUT_FILENO, ">", 1);
+        prompted_count = p->lines_count;
+
+        /* A failure is reported also while no input comes. */
+        rd_kafka_poll(p->client.kafka, 0);
+        if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, RECORD_POLL_MS) <= 0)
+            continue;
+
+        const ssize_t len = read(STDIN_FILENO, needed(line_input_room(&p->input)), LINE_READ_BYTES);
+        if (len < 0 && (errno == EINTR || errno == EAGAIN))
+            continue;
+        if (len < 0) {
+            report_error("the standard input cannot be read after line %" PRId64 ": %s", p->lines_count,
+                         strerror(errno));
+            p->client.tool.has_failed = true;
+            return;
+        }
+
+        /* Ctrl-C also ends the writer of a pipe, perhaps in the middle of a line. */
+        p->input.end += (int32_t)len;
+        if (!send_lines(p, len == 0 && !record_stop_signal))
+            return;
+    }
+}
+
+int produce_tool_run(char **words) {
+    static struct produce_tool p;
+    record_client_init(&p.client, words, RD_KAFKA_PRODUCER);
+    if (!p.client.tool.args.value[ARG_PRODUCE_TOPIC])
+        tool_refuse(&p.client.tool, "give --topic");
+
+    read_form(&p);
+    configure(&p);
+    rd_kafka_conf_set_dr_msg_cb(p.client.conf, on_delivery);
+    record_client_start(&p.client);
+
+    send_input(&p);
+    flush(&p);
+    if (p.failed_count > 0)
+        report_error("%" PRId64 " of the %" PRId64 " lines that were read have failed", p.failed_count,
+                     p.lines_count);
+    if (p.failed_count > 0 && p.client.tool.side.refuses_login)
+        side_report_failure(&p.client.tool.side);
+
+    line_input_release(&p.input);
+    return record_client_exit_code(&p.client);
+}
