@@ -53,6 +53,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                   (args.action && args.action != DO_RESET));
     ASSERT_ALWAYS(admin_arguments_read(&a, "groups", words, &args) ||
                   (args.action && args.action != DO_CREATE));
+    ASSERT_ALWAYS(admin_arguments_read(&a, "produce", words, &args) || !args.value[ARG_TIMEOUT]);
+    ASSERT_ALWAYS(admin_arguments_read(&a, "consume", words, &args) || !args.value[ARG_LINGER]);
 
     for (char **word = words; *word; word++)
         parse_value(&a, *word);
