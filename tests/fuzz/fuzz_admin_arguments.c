@@ -70,6 +70,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                   args.action == DO_ALTER);
     ASSERT_ALWAYS(admin_arguments_read(&a, "acls", words, &args) || args.action == DO_LIST ||
                   args.action == DO_CREATE || args.action == DO_DELETE);
+    ASSERT_ALWAYS(admin_arguments_read(&a, "produce", words, &args) || !args.value[ARG_TIMEOUT]);
+    ASSERT_ALWAYS(admin_arguments_read(&a, "consume", words, &args) || !args.value[ARG_LINGER]);
 
     for (char **word = words; *word; word++)
         parse_value(&a, *word);

@@ -6,4 +6,5 @@
 
 extern const struct app_command import_command, topics_command, groups_command;
 extern const struct app_command configs_command, acls_command;
+extern const struct app_command produce_command, consume_command;
 #endif
