@@ -96,10 +96,11 @@ static enum status end_restore(const struct store *s, struct store_error *error)
     struct restore_outcome outcome;
     const enum status st = restore_switch_settle(s->env.dir_fd, &outcome);
     if (st)
-        return store_refuse(error, st,
-                            "%s: a restore was interrupted, and its files can't be exchanged: %s. Fix that and "
-                            "start again, or repeat the restore as root",
-                            s->data_dir, store_cause(st));
+        return store_refuse(
+            error, st,
+            "%s: a restore was interrupted, and its files can't be exchanged: %s. Fix that and "
+            "start again, or repeat the restore as root",
+            s->data_dir, store_cause(st));
 
     if (outcome.end != RESTORE_ABSENT && s->env.settings.on_restore_ended)
         s->env.settings.on_restore_ended(s->data_dir, &outcome);

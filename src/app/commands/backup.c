@@ -112,8 +112,10 @@ static int run(const struct config *config, const struct invocation *call) {
     fflush(stdout);
     if (!target && call->operand)
         return commands_fail(EXIT_FAILURE,
-                             "%s has %" PRId64 " damaged file%s. For a backup, use another one, or run `" STORE_REPAIR_COMMAND
-                             " --data-dir=COPY` on a copy. For a broker's directory, keep a new backup, stop the broker, and run `" STORE_REPAIR_COMMAND "`",
+                             "%s has %" PRId64
+                             " damaged file%s. For a backup, use another one, or run `" STORE_REPAIR_COMMAND
+                             " --data-dir=COPY` on a copy. For a broker's directory, keep a new backup, stop "
+                             "the broker, and run `" STORE_REPAIR_COMMAND "`",
                              work.data_dir, work.damaged_count, plural(work.damaged_count));
     return commands_fail(target ? EXIT_CORRUPTION : EXIT_FAILURE,
                          "keep a new backup, stop the server, and run `" STORE_REPAIR_COMMAND
@@ -137,8 +139,8 @@ const struct app_command verify_command = {
     .name = "verify",
     .operand = "[DIR]",
     .summary = "check all checksums of a backup or the data directory",
-    .help =
-        "Reads all of DIR, or of DATA_DIR without it, also while the server runs, and changes nothing. Prints\n"
-        "a line for each corrupt file, with topic, partition and offset, and then fails.\n",
+    .help = "Reads all of DIR, or of DATA_DIR without it, also while the server runs, and changes nothing. "
+            "Prints\n"
+            "a line for each corrupt file, with topic, partition and offset, and then fails.\n",
     .run = run,
 };

@@ -14,20 +14,13 @@
 #include "config/config_impl.h"
 
 static const struct app_command *const commands[] = {
-    &users_list_command,
-    &users_add_command,
-    &users_grant_command,
-    &users_revoke_command,
-    &users_passwd_command,
-    &users_delete_command,
-    &backup_command,
-    &restore_command,
-    &verify_command,
-    &repair_command,
-    &import_command,
-    &topics_command,
-    &groups_command,
-    NULL,
+    &users_list_command,   &users_add_command,
+    &users_grant_command,  &users_revoke_command,
+    &users_passwd_command, &users_delete_command,
+    &backup_command,       &restore_command,
+    &verify_command,       &repair_command,
+    &import_command,       &topics_command,
+    &groups_command,       NULL,
 };
 
 /* The arguments that are neither options nor their values. */

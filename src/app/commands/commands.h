@@ -32,8 +32,8 @@ struct app_command {
 
 /* What a command line asks for. The texts point into argv. */
 struct invocation {
-    const struct app_command *command; /* NULL: none */
-    const char *operand; /* NULL: none */
+    const struct app_command *command;        /* NULL: none */
+    const char *operand;                      /* NULL: none */
     const char *options[COMMAND_OPTIONS_MAX]; /* in the order of command->options; NULL: not given */
 };
 

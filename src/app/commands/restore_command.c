@@ -35,10 +35,11 @@ static const char *advice_after(enum status st) {
 static int refuse(enum status st, const struct store_inspection *work, const struct store_restore *restore) {
     fflush(stdout);
     if (restore->is_unfinished)
-        return commands_fail(EXIT_FAILURE,
-                             "%s. The restore is unfinished, and no file is lost. Fix the cause and start the "
-                             "broker, which completes it",
-                             work->error.text);
+        return commands_fail(
+            EXIT_FAILURE,
+            "%s. The restore is unfinished, and no file is lost. Fix the cause and start the "
+            "broker, which completes it",
+            work->error.text);
     return commands_fail(EXIT_FAILURE, "%s.%s Nothing was restored", work->error.text, advice_after(st));
 }
 

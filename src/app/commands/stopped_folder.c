@@ -28,8 +28,8 @@ enum folder_use stopped_folder_probe(const char *data_dir) {
         return errno == EACCES ? FOLDER_CLOSED : FOLDER_ABSENT;
 
     /* Other programs have files named catalog.db, too. */
-    if (!is_restoring && !find_file(data_dir, "reserve", &file) && !find_file(data_dir, "offsets.log", &file) &&
-        !find_file(data_dir, "topics", &file))
+    if (!is_restoring && !find_file(data_dir, "reserve", &file) &&
+        !find_file(data_dir, "offsets.log", &file) && !find_file(data_dir, "topics", &file))
         return FOLDER_ABSENT;
 
     char path[PATH_MAX];
@@ -46,7 +46,8 @@ enum folder_use stopped_folder_probe(const char *data_dir) {
 /* The server could not open files that another account has created. */
 static int become_owner(const char *data_dir) {
     struct stat catalog;
-    if (!find_file(data_dir, RESTORE_UNFINISHED_FOLDER, &catalog) && !find_file(data_dir, "catalog.db", &catalog))
+    if (!find_file(data_dir, RESTORE_UNFINISHED_FOLDER, &catalog) &&
+        !find_file(data_dir, "catalog.db", &catalog))
         return commands_fail(EXIT_FAILURE, "%s: %s", data_dir, strerror(errno));
     if (catalog.st_uid == geteuid())
         return 0;
@@ -99,8 +100,10 @@ static void print_restore(const char *data_dir, const struct restore_outcome *ou
 }
 
 int stopped_folder_set_password(const char *data_dir, const char *name, const char *password) {
-    const struct store_settings settings = {
-        .data_dir = data_dir, .catalog_only = true, .on_converted = print_conversion, .on_restore_ended = print_restore};
+    const struct store_settings settings = {.data_dir = data_dir,
+                                            .catalog_only = true,
+                                            .on_converted = print_conversion,
+                                            .on_restore_ended = print_restore};
     struct store_error error;
     struct store *store;
     int code = become_owner(data_dir);

@@ -107,12 +107,15 @@ void report_conversion(const char *data_dir, int64_t from_version, int64_t to_ve
 void report_restore(const char *data_dir, const struct restore_outcome *outcome) {
     if (outcome->end == RESTORE_COMPLETED)
         log_line(LOG_WARN, "store", "completed an interrupted restore, so the data is that of the backup",
-                 LTEXT("folder", data_dir), LTEXT("replaced_data", outcome->kept[0] ? outcome->kept : "replaced-*"));
+                 LTEXT("folder", data_dir),
+                 LTEXT("replaced_data", outcome->kept[0] ? outcome->kept : "replaced-*"));
     else
         log_line(LOG_WARN, "store", "an interrupted restore has restored nothing", LTEXT("folder", data_dir),
-                 LTEXT("solution", outcome->end == RESTORE_UNDONE
-                                       ? "to restore, stop the broker and repeat the command"
-                                       : "delete " RESTORE_PARTIAL_FOLDER " in that folder as root. To restore, stop the broker and repeat the command"));
+                 LTEXT("solution",
+                       outcome->end == RESTORE_UNDONE
+                           ? "to restore, stop the broker and repeat the command"
+                           : "delete " RESTORE_PARTIAL_FOLDER
+                             " in that folder as root. To restore, stop the broker and repeat the command"));
 }
 
 void report_recovery(const struct store *s) {

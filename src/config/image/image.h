@@ -23,7 +23,7 @@ enum image_entry {
 /* Everything is borrowed until the plan and the configuration are released. */
 struct image_call {
     enum image_entry entry;
-    bool has_command;           /* such as backup; argv has only its settings */
+    bool has_command; /* such as backup; argv has only its settings */
     bool creates_log; /* the command needs the directory that a start would choose, also one without a log */
     char **argv, **environment; /* as for config_load */
     const struct image_system *system;

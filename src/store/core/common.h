@@ -31,7 +31,8 @@ struct restore_outcome {
         RESTORE_COPY_LEFT, /* the same, but RESTORE_PARTIAL_FOLDER could not be removed */
         RESTORE_COMPLETED, /* the data is the backup's */
     } end;
-    char kept[40]; /* the directory with the replaced files, below the data directory; empty: none or unknown */
+    char kept
+        [40]; /* the directory with the replaced files, below the data directory; empty: none or unknown */
 };
 
 struct store_setting {

@@ -59,14 +59,16 @@ static enum status check_name(void *run, int dir_fd, const char *name) {
         return ST_OK;
 
     if (fstatat(dir_fd, name, &file, AT_SYMLINK_NOFOLLOW) == 0 && file_is_within(r->call->data_dir, &file))
-        return store_refuse(&r->call->error, ST_INVALID,
-                            "the restore would replace %s/%s, which has the backup. Move the backup elsewhere",
-                            r->restore->data_dir, name);
+        return store_refuse(
+            &r->call->error, ST_INVALID,
+            "the restore would replace %s/%s, which has the backup. Move the backup elsewhere",
+            r->restore->data_dir, name);
     if (is_replaced && !is_movable(dir_fd, name))
-        return store_refuse(&r->call->error, ST_INVALID,
-                            "%s/%s can't be moved aside: it is a mount point, or is protected from this user. "
-                            "Change that, or restore into an empty directory",
-                            r->restore->data_dir, name);
+        return store_refuse(
+            &r->call->error, ST_INVALID,
+            "%s/%s can't be moved aside: it is a mount point, or is protected from this user. "
+            "Change that, or restore into an empty directory",
+            r->restore->data_dir, name);
     return ST_OK;
 }
 

@@ -114,7 +114,8 @@ static enum status check_no_restore(const struct folder_walk *w) {
 
 static enum status walk_init(struct folder_walk *w, struct store_inspection *call,
                              struct store_repair *repair) {
-    *w = (struct folder_walk){.call = call, .repair = repair, .dir_fd = -1, .catalog_fd = -1, .boot = store_boot_hash()};
+    *w = (struct folder_walk){
+        .call = call, .repair = repair, .dir_fd = -1, .catalog_fd = -1, .boot = store_boot_hash()};
     offset_table_init(&w->offsets, offsets_seed());
     enum status st = file_open(AT_FDCWD, call->data_dir, O_RDONLY | O_DIRECTORY, &w->dir_fd);
     if (!st && !repair) /* a missing catalog is reported below */
@@ -190,7 +191,8 @@ enum status store_verify(struct store_inspection *call) {
     return st;
 }
 
-enum status walk_copy(struct store_inspection *call, const char *target_dir, const struct restored_copy *restored) {
+enum status walk_copy(struct store_inspection *call, const char *target_dir,
+                      const struct restored_copy *restored) {
     struct folder_walk w;
     struct backup_target target = {.dir_fd = -1, .segment_fd = -1};
     enum status st = walk_init(&w, call, NULL);

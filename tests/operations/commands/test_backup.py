@@ -202,7 +202,7 @@ def test_a_backup_does_not_fill_the_disk_of_the_server(source, tmp_path):
             assert append(conn, "t", [(None, bytes(500_000))], acks=-1) == 5
 
 
-@pytest.mark.parametrize("words", [("verify",), ("backup", "copy")])
+@pytest.mark.parametrize("words", [("verify",), ("backup", "copy"), ("restore", "copy")])
 def test_the_commands_say_why_they_are_not_for_the_bridge(words, tmp_path):
     wrapper = ("env", f"--chdir={tmp_path}", "IGGY_KAFKA_BACKEND=iggy", "IGGY_KAFKA_IGGY_PASSWORD=secret")
     code, _, errors = run(tmp_path, *words, wrapper=wrapper)

@@ -17,7 +17,7 @@ def run(tmp_path):
 
 
 def commands_in(text):
-    return re.findall(r"^  ([a-z]+(?: [a-z]+)?)(?: [A-Z]+)?  ", text, re.M)
+    return re.findall(r"^  ([a-z]+(?: [a-z]+)?)(?: \[?[A-Z]+\]?)?  ", text, re.M)
 
 
 def test_the_short_help_has_ten_settings_and_all_commands(run):

@@ -12,6 +12,7 @@ import yaml
 
 from tests import ROOT
 from tests.operations.packages.image_containers import HEALTH_CHECK, open_ports
+from tests.support.peers import need_packages
 
 pytestmark = pytest.mark.root
 
@@ -32,9 +33,23 @@ def read(container, address="127.0.0.1:9092"):
     return container.ready().execute(f"kcat -b {address} -C -t orders -qe -c1")
 
 
-def restore_command():
+# Users have copied this from the manual of 0.7.0.
+OLD_RESTORE = """
+mkdir /tmp/backup
+tar -xC /tmp/backup
+iggy-gateway-kafka verify --data-dir=/tmp/backup
+cd "${IGGY_KAFKA_DATA_DIR:?}"
+touch lock                     # fails if the files have another owner
+flock --verbose -n lock true   # fails if the broker still runs
+find . -mindepth 1 -maxdepth 1 ! -name lost+found ! -name kafka-variables -exec rm -r {} +
+cp -r /tmp/backup/. .
+sync -f .
+"""
+
+
+def restore_command(script=None):
     section = (ROOT / "docs/OPERATING.md").read_text().partition("### Restore a container")[2]
-    return ["sh", "-ec", "exec < /opt/kafka/backup.tar" + re.search("sh -ec '(.*?)'", section, re.S)[1]]
+    return ["sh", "-ec", "exec < /opt/kafka/backup.tar" + (script or re.search("sh -ec '(.*?)'", section, re.S)[1])]
 
 
 def test_at_most_two_of_thirty_public_services_need_more_than_the_name():
@@ -213,9 +228,10 @@ def test_a_wrong_setting_marks_no_directory(start, tmp_path):
     assert not any((tmp_path / "own").iterdir())
 
 
+@pytest.mark.parametrize("script", [None, pytest.param(OLD_RESTORE, marks=pytest.mark.release("upgrades"))], ids=["now", "0.7.0"])
 @pytest.mark.parametrize("volume", [VOLUME, OWN_VOLUME])
-def test_the_manuals_restore_works_in_the_same_volume_and_in_a_new_one(start, tmp_path, volume):
-    restore = restore_command()
+def test_the_manuals_restore_works_in_the_same_volume_and_in_a_new_one(start, tmp_path, volume, script):
+    restore = restore_command(script)
     same, new = ({"environment": NODE, "volumes": [name, "backups:/opt/kafka"]} for name in (volume, f"new-{volume}"))
 
     kafka = write(start(**same))
@@ -362,7 +378,33 @@ def test_a_restore_into_a_new_volume_keeps_sasl(start):
 def test_a_restore_beside_kafkas_files_is_refused(start, tmp_path):
     start(environment=NODE, volumes=[VOLUME]).ready().remove()
     (tmp_path / "records/meta.properties").touch()
-    assert "files of Apache Kafka" in start(environment=NODE, volumes=[VOLUME], command=restore_command()).ends(2)
+    assert "files of Apache Kafka" in start(environment=NODE, volumes=[VOLUME], command=restore_command(OLD_RESTORE)).ends(2)
+
+    (tmp_path / "kafkas").mkdir()
+    (tmp_path / "kafkas/meta.properties").touch()
+    assert "files of Apache Kafka" in start(environment=NODE, volumes=[f"kafkas:{DATA}"], command=["restore", "/tmp"]).ends(2)
+
+
+@pytest.mark.parametrize("volume", [VOLUME, pytest.param(OWN_VOLUME, marks=pytest.mark.release("packages"))])
+def test_a_service_completes_an_interrupted_restore_with_its_variables_and_can_go_back(start, volume):
+    service = {"environment": NODE, "volumes": [volume, "backups:/opt/kafka"]}
+    kafka = write(start(**service))
+    kafka.execute(f"iggy-gateway-kafka backup /opt/kafka/b; rm /opt/kafka/b/kafka-variables; {CREATE}-later")
+    kafka.remove()
+
+    # The kill comes when the directory has neither a file of a log nor the marker of Kafka's variables.
+    need_packages("strace")
+    killed = "strace -o /dev/null -P old -e inject=unlinkat:signal=KILL iggy-gateway-kafka restore /opt/kafka/b"
+    path = volume.partition(":")[2]
+    start(**service, command=["sh", "-c", f"{killed}; test -d {path}/unfinished-restore -a ! -e {path}/topics"]).ends(0)
+
+    kafka = start(**service).says("completed an interrupted restore")
+    assert read(kafka) == "tea\n" and kafka.execute("iggy-gateway-kafka topics --list") == "orders\n"
+    kept = kafka.execute(f"ls -d {path}/replaced-*").strip()
+    kafka.remove()
+
+    start(**service, command=["restore", kept]).ends(0)
+    assert start(**service).ready().execute("iggy-gateway-kafka topics --list") == "orders\norders-later\n"
 
 
 @pytest.mark.parametrize(("variables", "options"), [({"IGGY_KAFKA_IGGY_PASSWORD": "secret"}, []), ({}, ["--backend", "stub"])])

@@ -120,7 +120,7 @@ def test_the_lines_of_the_manual_back_up_and_restore_the_service(guest):
     install(guest)
     guest.run(f"echo kept | {WRITE}; {export}; {set_aside}; {backup}")
     guest.run(f"echo later | {WRITE}; chown -R root:root backup")
-    assert "failed to get lock" in guest.run(f"{export}; {restore}", check=False).stderr
+    assert "is in use" in guest.run(f"{export}; {restore}", check=False).stderr
 
     guest.run(f"systemctl stop {NAME}")
     assert guest.run(restore, check=False).returncode != 0

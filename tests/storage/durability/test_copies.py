@@ -59,7 +59,7 @@ def test_backup_and_restore_can_be_repeated(tmp_path, is_link):
         assert follow_the_manual("restore", tmp_path) == 0
         next_offset_is(2)
     assert data.is_symlink() == is_link
-    assert len(list(data.resolve().parent.glob(f"{data.resolve().name}.~*~/catalog.db"))) == 2
+    assert len(list(data.glob("replaced-*/catalog.db"))) == 2
 
 
 @pytest.mark.parametrize("folder", ["young", "young, without records", "young, without an epoch file", "restarted"])

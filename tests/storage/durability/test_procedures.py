@@ -117,7 +117,7 @@ def test_a_scheduled_backup_keeps_the_only_good_copy_of_a_record(operator):
 
 
 def test_the_restore_replaces_the_data_only_when_the_broker_is_stopped(operator):
-    (replace,) = (command for command in operator.restore if " verify " in command)
+    (replace,) = (command for command in operator.restore if " restore " in command)
     assert operator.paste(replace) != 0
     operator.broker.stop()
     assert operator.state_after_a_start() == operator.latest
@@ -130,7 +130,7 @@ def test_the_restore_of_a_corrupt_backup_keeps_the_data(operator):
     corrupt([*operator.folder.glob("backup/topics/**/*.log"), *operator.folder.glob("backup.tar")], VALUES[0])
     operator.broker.stop()
 
-    (replace,) = (command for command in operator.restore if " verify " in command)
+    (replace,) = (command for command in operator.restore if " restore " in command)
     assert operator.paste(replace) != 0
     assert operator.state_after_a_start() == operator.latest
 

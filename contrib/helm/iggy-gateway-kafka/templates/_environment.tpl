@@ -44,7 +44,7 @@
 {{- end }}
 
 {{- else }}
-{{- /* A restore renames the data directory, so it is not the mount point. */}}
+{{- /* A backup must lie outside the data directory, so that directory is not the mount point. */}}
 - {name: IGGY_KAFKA_DATA_DIR, value: /data/log}
 {{- include "kafka.credentials" (list "ROOT" $v.embedded.superuserSecret) }}
 {{- if $v.embedded.iggyListener }}
