@@ -130,7 +130,7 @@ class Reader:
         for tool in re.findall(r"\b(kafka-[a-z-]+)\.sh", command):
             self.script(f"bin/{tool}.sh", f'exec "{TESTS}/peers/kafka-tool.sh" {tool} "$@"')
         program = ["stdbuf", "-oL", "bash", "-c", self.here(command)]  # line by line, so that errors stand where a terminal shows them
-        settings = self.default_addresses() if re.search(r"(?m)^(build/release/)?iggy-gateway-kafka (users|topics|groups|import|--check-ready)", command) else None
+        settings = self.default_addresses() if re.search(r"(?m)^(build/release/)?iggy-gateway-kafka (users|topics|groups|consume|import|--check-ready)", command) else None
         began = time.monotonic()
         done = subprocess.run(program, timeout=300, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **self.place(settings))
         print(f"{time.monotonic() - began:5.1f} s  {command}")
