@@ -17,6 +17,7 @@
 #include "cli/client/option_values.h"
 #include "cli/import/job/job.h"
 #include "cli/records/records.h"
+#include "cli/restore/restore_tool.h"
 
 #define WRONG_USE     2
 #define TIMEOUT_S     60
@@ -204,6 +205,8 @@ int main(int argc, char **argv) {
         code = produce_tool_run(argv + 1);
     else if (argc > 1 && strcmp(argv[1], "consume") == 0)
         code = consume_tool_run(argv + 1);
+    else if (argc > 3 && strcmp(argv[1], "restore") == 0)
+        code = restore_tool_run(argv + 1);
     else if (argc > 0 && take_options(argv))
         code = options[OPTION_TRANSLATE] ? translate(&job) : import(&job);
     state_close(job.state);

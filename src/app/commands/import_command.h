@@ -7,4 +7,10 @@
 extern const struct app_command import_command, topics_command, groups_command;
 extern const struct app_command configs_command, acls_command;
 extern const struct app_command produce_command, consume_command;
+
+/*
+ * Replaces this process by that program, with the local broker of these settings. words: the command's name,
+ * then its arguments, up to NULL. Returns an exit code after an error, which it has printed.
+ */
+int import_program_exec(const struct config *config, bool has_properties, char *const *words);
 #endif

@@ -5,7 +5,11 @@
 #include <stdlib.h>
 
 #include "app/commands/backup.h"
+#include "app/commands/topic_restore.h"
 #include "config/config_impl.h"
+
+#define TOOL_OPTION(id, name, value, actions, help) {name, value, help},
+#define TOOL_ALIAS(...)
 
 /* Returns 0, or an exit code. */
 static int check_directory(const struct config *config) {
@@ -67,7 +71,7 @@ static void print_result(const struct store_inspection *work, const struct store
            user ? user->pw_name : "its owner", restore->owner);
 }
 
-static int run(const struct config *config, const struct invocation *call) {
+static int restore_directory(const struct config *config, const struct invocation *call) {
     struct store_restore restore = {.data_dir = config->data_dir};
     struct progress_line line = {.label = "Checking, then copying"};
     struct store_inspection work;
@@ -88,15 +92,37 @@ static int run(const struct config *config, const struct invocation *call) {
     return EXIT_SUCCESS;
 }
 
+/* --topic is the first option, and all others need it. */
+static int run(const struct config *config, const struct invocation *call) {
+    if (call->options[0])
+        return topic_restore_run(config, call);
+
+    for (int i = 1; i < COMMAND_OPTIONS_MAX; i++)
+        if (call->options[i])
+            return commands_fail(
+                EXIT_USAGE, "%s needs --topic. Without both, restore replaces all data of a stopped broker",
+                call->command->options[i].name);
+    return restore_directory(config, call);
+}
+
 const struct app_command restore_command = {
     .name = "restore",
     .operand = "DIR",
-    .summary = "replace the data of a stopped broker with a backup",
+    .summary = "bring back all data, or one topic, from a backup",
     .help =
         "Checks the backup in DIR, and replaces the data in DATA_DIR with a copy of it. This undoes\n"
         "everything since the backup. Stop the broker first, and run the command as root or as its user.\n\n"
         "The replaced data stays in DATA_DIR/replaced-TIME until you delete it. To go back, restore that\n"
-        "directory. An interruption leaves the old data or the new data: repeat the command.\n",
+        "directory. An interruption leaves the old data or the new data: repeat the command.\n\n"
+        "With --topic, only that topic returns, with its settings and committed offsets, and the broker "
+        "must\n"
+        "run. The command prints its plan, and acts only with --execute. TMPDIR needs room for the topic.\n",
+    .options =
+        {
+#include "cli/admin/options/restore.def"
+
+#include "cli/admin/options/connection.def"
+        },
     .creates_log = true,
     .run = run,
 };

@@ -1,10 +1,13 @@
 """The manual's procedures that delete, replace or rewind one topic leave the topic with a similar name alone."""
 
+import re
+
 import pytest
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AclBinding, AclBindingFilter
 
-from tests.operations.migration.sample_topics import alter
+from tests.operations.migration.sample_topics import alter, own_config
+from tests.storage.durability.test_procedures import MOCKS
 from tests.support.manual import commands_under, quoted_under
 from tests.support.production import CLIENT_OPTION, NEIGHBOUR, TOPIC, Production
 from tests.support.wait import wait_until
@@ -26,30 +29,40 @@ def deletion():
     return command
 
 
+@pytest.mark.parametrize("place", ["host", "docker", "kubectl"])
 @pytest.mark.parametrize("site", [{"TOPIC_DEFAULTS": COMPACTED, "IGGY_STREAM": "shop"}], indirect=True)
-def test_the_restore_of_one_topic_brings_back_that_topic_with_its_settings(site):
+def test_the_restore_of_one_topic_brings_back_that_topic_with_its_settings(site, place):
     admin, acl = site.clients().admin, ("topic", TOPIC, "literal", "User:shop", "*", "read", "allow")
     admin.create_acls([AclBinding(*acl)])[AclBinding(*acl)].result()
-    saved = site.state()
+    saved, own = site.state(), own_config(site.clients(), TOPIC)
     assert saved[TOPIC].settings["retention.ms"] == "604800000"
 
-    assert site.paste(*commands_under("docs/OPERATING.md", "Backup and restore")) == 0
+    assert site.paste(*commands_under("docs/OPERATING.md", "Backup and restore"), "tar -cC backup . > backup.tar") == 0
     site.write([b"juice"], committed=3)
     latest = site.state()
 
-    site.words["safe"] = TOPIC
-    *prepare, serve, replace = commands_under("docs/OPERATING.md", "Restore one topic")
-    assert all(site.paste(command) == 0 for command in prepare)
-    site.serve(serve, "127.0.0.1:9094")
+    # Mocks run a container's command here, with the broker's variables. The page says to add the options.
+    commands = commands_under("docs/OPERATING.md", "Restore one topic")
+    plan, *execute = (one for one in commands if one.startswith("iggy-gateway-kafka" if place == "host" else place))
+    (execute,) = execute or [plan.replace("--topic safe", "--topic safe --execute")]
+    variables = {} if place == "host" else {f"IGGY_KAFKA_{key}": value for key, value in site.broker.settings.items()}
+    scratch = site.folder / "scratch"
+    scratch.mkdir()
 
-    assert site.paste(f"{replace} && {replace.splitlines()[-1]} --verify") == 0
+    def paste(command, topic=TOPIC):
+        script = re.sub(r"(?<=[ =])/(tmp|data)\b", str(scratch), command).replace("safe", f"{topic} {CLIENT_OPTION}")
+        return site.paste(MOCKS, script, TMPDIR=str(scratch if place != "kubectl" else scratch / "missing"), **variables)
+
+    assert paste(plan) == 0 and site.state() == latest
+    assert paste(execute) == 0
     assert site.state() == latest | {TOPIC: saved[TOPIC]}
+    assert own_config(site.clients(), TOPIC) == own
     assert admin.describe_acls(AclBindingFilter(*acl)).result() == [AclBinding(*acl)]
 
-    site.words["safe"] = "newer.topic"
     site.clients().create("newer.topic")
-    assert site.paste(replace) != 0
+    assert paste(execute, "newer.topic") != 0
     assert "newer.topic" in site.clients().topics(), "the backup lacks it"
+    assert not list(scratch.iterdir())
 
 
 def test_a_reset_rewinds_the_group_in_one_topic(site):

@@ -364,6 +364,15 @@ def test_advice_says_how_to_leave_the_anonymous_volume(start, variables, volumes
     assert "--renew-anon-volumes" in start(environment=variables, volumes=volumes).ready().log()
 
 
+def test_one_topic_is_restored_beside_the_running_broker_with_its_variables(start):
+    kafka = write(start(environment=NODE | {"KAFKA_LOG_RETENTION_HOURS": "24"}, volumes=[VOLUME]))
+    kafka.execute("iggy-gateway-kafka backup /tmp/b; echo coffee | kcat -b 127.0.0.1:9092 -P -t orders")
+
+    assert "default (86400000)" in kafka.execute("iggy-gateway-kafka restore /tmp/b --topic orders --execute")
+    assert kafka.execute("kcat -b 127.0.0.1:9092 -C -t orders -qe") == "tea\n"
+    assert "scratch" not in kafka.execute("ls /tmp")
+
+
 def test_a_restore_into_a_new_volume_keeps_sasl(start):
     variables = NODE | {"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "PLAINTEXT:SASL_PLAINTEXT"}
     kafka = start(environment=variables, volumes=["backups:/opt/kafka"]).ready()
