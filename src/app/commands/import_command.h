@@ -5,6 +5,8 @@
 #include "app/commands/commands.h"
 
 extern const struct app_command import_command, topics_command, groups_command;
+extern const struct app_command configs_command, acls_command;
+extern const struct app_command produce_command, consume_command;
 
 /*
  * Replaces this process by that program, with the local broker of these settings. words: the command's name,

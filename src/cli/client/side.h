@@ -33,14 +33,18 @@ enum side_role {
     SIDE_ROLES
 };
 
-/* The caller sets the first six members, whose texts are borrowed, and zeroes the others. */
+/* The caller sets the first seven members, whose texts are borrowed, and zeroes the others. */
 struct import_side {
     const char *name;    /* "source" */
     const char *option;  /* "--from" */
     const char *address; /* for bootstrap.servers */
     struct setting_list properties;
-    int64_t timeout_ms;    /* without progress */
-    const char *client_id; /* NULL: that of import */
+    int64_t timeout_ms;                    /* without progress */
+    const char *client_id;                 /* NULL: that of import */
+    void (*adjust)(rd_kafka_conf_t *conf); /* the last change to the settings of each client; NULL: none */
+
+    /* For client_file_read: keys from the command line, which replace the file's; and all keys, untranslated. */
+    struct setting_list overrides, all_properties;
 
     rd_kafka_t *clients[SIDE_ROLES];
     int32_t waves[SIDE_ROLES];           /* for which each client is used; 0: none yet */
@@ -68,6 +72,9 @@ extern volatile sig_atomic_t import_ends_in_order, import_is_ending;
 
 /* Checks the properties without connecting. Returns NULL, or the first key that librdkafka refuses. */
 const char *side_refused_key(const struct import_side *s);
+
+/* The settings of the connection, without callbacks, for a client that the caller creates and owns. */
+rd_kafka_conf_t *side_conf_new(const struct import_side *s);
 
 /* The client, created at the first use. Ends the process if its certificates or keys cannot be loaded. */
 rd_kafka_t *side_client(struct import_side *s, enum side_role role);
