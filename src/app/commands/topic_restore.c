@@ -18,6 +18,7 @@
 #include "app/commands/import_command.h"
 #include "app/commands/private_broker.h"
 #include "app/commands/scratch_dir.h"
+#include "app/commands/stopped_folder.h"
 #include "cli/restore/restore_files.h"
 #include "mapping/topic_map.h"
 #include "store/core/file.h"
@@ -165,6 +166,13 @@ int topic_restore_run(const struct config *config, const struct invocation *call
         return commands_fail(EXIT_FAILURE,
                              "%s is inside %s. Name another directory for temporary files in TMPDIR",
                              scratch_dir_parent(), call->operand);
+
+    /* The deletion would also remove the topic from this directory, and a repetition would find nothing. */
+    if (stopped_folder_probe(call->operand) == FOLDER_CLOSED)
+        return commands_fail(EXIT_FAILURE,
+                             "%s is in use by a broker, or this user may not read it. Name a backup, and run "
+                             "the command as root or as its owner" UNCHANGED,
+                             call->operand);
 
     struct scratch_dir scratch;
     struct private_broker broker = {0};

@@ -167,13 +167,13 @@ static void pass_offsets(struct part_tally *t, int64_t offset) {
         t->offsets[t->passed_count].restored = t->records_count;
 }
 
-struct record_count {
+struct backup_scan {
     struct restore_plan *plan;
     int64_t expiry_wall_ms;
 };
 
 static void count_record(const struct read_event *record) {
-    const struct record_count *count = record->span->context;
+    const struct backup_scan *count = record->span->context;
     struct restore_plan *p = count->plan;
     struct part_tally *t = &p->tallies[record->span->part->index];
     const int64_t offset = record->message->offset, time_ms = record->shape.time_ms;
@@ -198,7 +198,7 @@ static void count_record(const struct read_event *record) {
 static void count_records(struct restore_plan *p) {
     struct topic_view *v = &p->backup;
     const struct topic_rules rules = settings_rules(p->retention);
-    struct record_count count = {p, settings_expiry_ms(&rules, clock_wall_ms())};
+    struct backup_scan count = {p, settings_expiry_ms(&rules, clock_wall_ms())};
     struct read_span *spans = NEEDED_ARRAY(&p->tool.arena, struct read_span, v->run.parts_count);
     int32_t spans_count = 0;
     int64_t offsets_count = 0;

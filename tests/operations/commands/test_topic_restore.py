@@ -5,6 +5,7 @@ import os
 import re
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -74,10 +75,10 @@ class Site:
     def back_up(self):
         subprocess.run([binary(), "backup", self.backup, f"--data-dir={self.broker.data}"], env={}, check=True)
 
-    def start(self, *options, topic=TOPIC, **variables):
+    def start(self, *options, topic=TOPIC, stderr=subprocess.STDOUT, **variables):
         address = [] if "--command-config" in options else ["--bootstrap-server", self.bootstrap]
         command = [binary(), "restore", self.backup, "--topic", topic, *address, *options]
-        outputs = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
+        outputs = {"stdout": subprocess.PIPE, "stderr": stderr, "text": True}
         variables = environment({}) | {"TMPDIR": str(self.scratch)} | variables
         self.started.append(subprocess.Popen(command, env=variables, start_new_session=True, **outputs))
         return self.started[-1]
@@ -109,10 +110,10 @@ class Site:
         assert "Nothing was changed" in output and seen(self.side, TOPIC) == before, output
         return output
 
-    def stopped_at(self, library, key, number):
+    def stopped_at(self, library, key, number, **arguments):
         """The process of an --execute, and the pid of that one of its processes which has stopped at this step."""
         sanitizer = f"{os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0"
-        process = self.start("--execute", LD_PRELOAD=library, ASAN_OPTIONS=sanitizer, STOP_AT=f"{key} {number}")
+        process = self.start("--execute", LD_PRELOAD=library, ASAN_OPTIONS=sanitizer, STOP_AT=f"{key} {number}", **arguments)
 
         def stopped():
             assert process.poll() is None, process.communicate()[0]
@@ -273,7 +274,7 @@ def test_a_topic_returns_from_each_earlier_release(tmp_path, sample, end):
 
 @later
 def test_a_topic_returns_to_a_gateway_with_a_topic_map(site, tmp_path):
-    (tmp_path / "map.toml").write_text(f'[topics."{TOPIC}"]\nstream = "sales"\ntopic = "eu"\n')
+    (tmp_path / "map.toml").write_text(f'default_stream = "kafka"\n[topics."{TOPIC}"]\nstream = "sales"\ntopic = "eu"\n')
     with started(tmp_path / "gateway", "0.12", TOPIC_MAP_PATH=tmp_path / "map.toml") as gateway:
         gateway.backup = site.backup
         (broker,) = gateway.broker.brokers
@@ -294,6 +295,10 @@ def test_a_wrong_command_line_or_backup_is_refused(site):
     assert "in the stream kafka, not in shop" in site.refusal(IGGY_KAFKA_IGGY_STREAM="shop")
     assert "TMPDIR" in site.run("--execute", code=1, TMPDIR=str(site.folder / "missing"))
     assert "TMPDIR" in site.run("--execute", code=1, TMPDIR=str(site.backup / "topics"))
+
+    backup, site.backup = site.backup, site.broker.data
+    assert "is in use by a broker" in site.refusal()
+    site.backup = backup
 
     for option in "--execute", "--keep-expired", "--bootstrap-server=127.0.0.1:1", "--command-config=f", "--timeout=1":
         command = [binary(), "restore", site.backup, f"--data-dir={site.folder}/other", option]
@@ -445,6 +450,53 @@ def test_a_kill_at_any_step_leaves_nothing_behind_and_a_repetition_restores(tmp_
 
             site.run("--execute")
             assert_restored(site)
+
+
+def test_a_topic_that_a_client_creates_after_the_deletion_is_replaced_too(site, stop_at):
+    process, client = site.stopped_at(stop_at, *STEPS["deleted"])
+    wait_until(lambda: TOPIC not in site.side.topics(), "the deletion")
+    site.side.create(TOPIC, 5)
+
+    os.kill(client, signal.SIGCONT)
+    site.finish(process, 0)
+    assert_restored(site)
+
+
+@later
+def test_the_copy_shows_its_progress_and_outlasts_a_kill_of_the_broker(tmp_path, stop_at):
+    """The records are more than the import sends ahead, and the pause is longer than the bar's interval."""
+    terminal, device = os.openpty()
+    with started(tmp_path) as site, open(terminal, "rb", buffering=0) as screen:
+        prepare(site, noise(300, 100_000) + noise(2, partition=1))
+        process, client = site.stopped_at(stop_at, *STEPS["records"], stderr=device)
+        site.broker.kill()
+        site.broker.start()
+        time.sleep(1)
+
+        os.kill(client, signal.SIGCONT)
+        shown = b""
+        os.close(device)
+        with contextlib.suppress(OSError):  # the end of a terminal
+            while True:
+                shown += screen.read(4096)
+
+        site.finish(process, 0)
+        assert_restored(site)
+        assert re.search(rb"Checking: +\d+%", shown) and re.search(rb"copying \[.*\d+%", shown), shown
+
+
+def test_the_end_of_the_private_broker_ends_the_command(site, stop_at):
+    latest = seen(site.side, TOPIC)
+    process, client = site.stopped_at(stop_at, *STEPS["plan"])
+    (broker,) = (pid for pid in site.processes() if os.readlink(f"/proc/{pid}/fd/2").endswith("broker.log"))
+
+    os.kill(broker, signal.SIGKILL)
+
+    # The client gets SIGTERM, which waits while it is stopped.
+    wait_until(lambda: re.search(r"ShdPnd:\s+0*4000\n", Path(f"/proc/{client}/status").read_text()), "the signal")
+    os.kill(client, signal.SIGCONT)
+    assert "the broker that serves the backup has ended" in site.finish(process, 1)
+    assert seen(site.side, TOPIC) == latest
 
 
 def test_ctrl_c_leaves_the_topics_own_settings_and_says_what_to_do(tmp_path, stop_at):
