@@ -45,7 +45,9 @@ ssize_t sendmsg(int fd, const struct msghdr *message, int flags) {
     }
 
     const ssize_t sent = real(fd, message, flags);
-    if (sent > 0 && left_bytes > 0 && (left_bytes -= sent) <= 0)
+    const int64_t before_bytes = left_bytes;
+    left_bytes -= sent > 0 ? sent : 0;
+    if (before_bytes > 0 && left_bytes <= 0)
         pass(key);
     return sent;
 }

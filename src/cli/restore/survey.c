@@ -25,7 +25,9 @@ static void require(const struct topic_view *v, bool has_succeeded) {
 
 static void find_topic(struct restore_plan *p, struct topic_view *v) {
     const rd_kafka_metadata_t *metadata = side_metadata(v->side, SIDE_READER, v->side->timeout_ms);
-    require(v, metadata && metadata->broker_cnt > 0);
+    if (!metadata || metadata->broker_cnt == 0)
+        report_fatal("the topic can't be read from the %s: %s" UNCHANGED, v->side->name,
+                     v->side->last_reason);
     v->broker_id = metadata->brokers[0].id;
 
     for (const rd_kafka_metadata_topic_t *t = metadata->topics; t < metadata->topics + metadata->topic_cnt;
