@@ -273,9 +273,10 @@ def test_a_topic_returns_from_each_earlier_release(tmp_path, sample, end):
 
 
 @later
-def test_a_topic_returns_to_a_gateway_with_a_topic_map(site, tmp_path):
+@pytest.mark.parametrize("protocol", ["0.11", "0.12"])
+def test_a_topic_returns_to_a_gateway_with_a_topic_map(site, tmp_path, protocol):
     (tmp_path / "map.toml").write_text(f'default_stream = "kafka"\n[topics."{TOPIC}"]\nstream = "sales"\ntopic = "eu"\n')
-    with started(tmp_path / "gateway", "0.12", TOPIC_MAP_PATH=tmp_path / "map.toml") as gateway:
+    with started(tmp_path / "gateway", protocol, TOPIC_MAP_PATH=tmp_path / "map.toml") as gateway:
         gateway.backup = site.backup
         (broker,) = gateway.broker.brokers
         variables = {f"IGGY_KAFKA_{key}": value for key, value in broker.settings.items() if value is not None}
