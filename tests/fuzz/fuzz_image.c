@@ -58,8 +58,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
             (char *)arena_printf(&arena, "KAFKA_%s=%s", names[i], arena_text(&arena, line).ptr).ptr;
 
     const struct image_system system = {new_volume, read_rest, image_real_system.is_own_host};
-    const struct image_call call = {(enum image_entry)(data[0] % (ENTRY_RUN + 1)), data[0] > 127, argv,
-                                    environment, &system};
+    const struct image_call call = {(enum image_entry)(data[0] % (ENTRY_RUN + 1)),
+                                    data[0] > 127,
+                                    data[0] > 191,
+                                    argv,
+                                    environment,
+                                    &system};
     struct image_plan plan;
     struct config config = {0};
     struct config_report report;

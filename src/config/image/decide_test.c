@@ -185,7 +185,7 @@ static const char *decide(enum image_entry entry, const char *given) {
     static char result[8192], text[1024];
     char *argv[WORDS_MAX] = {"gateway"}, *environment[WORDS_MAX] = {0};
     char **option = argv + 1, **variable = environment, **place = places;
-    struct image_call call = {entry, false, argv, environment, &system};
+    struct image_call call = {.entry = entry, .argv = argv, .environment = environment, .system = &system};
 
     (void)snprintf(text, sizeof text,
                    "IGGY_KAFKA_DATA_DIR=/data IGGY_KAFKA_BIND_ADDR=0.0.0.0:9093 "

@@ -240,10 +240,13 @@ static enum status replace_files(const struct restore_run *r) {
                             "removed. Delete it as root",
                             restore->data_dir);
 
+    /* A network file system can report an error for a rename that it has made. */
     st = failed(r, copy_and_commit(r), "can't be written");
     const enum status settled = settle(r, &restore->own);
-    if (st && restore->own.end != RESTORE_COMPLETED)
+    if (st && (settled || restore->own.end != RESTORE_COMPLETED)) {
+        restore->is_unfinished = file_exists(r->dir_fd, RESTORE_UNFINISHED_FOLDER);
         return st;
+    }
 
     ASSERT_ALWAYS(restore->own.end == RESTORE_COMPLETED);
     return settled;
