@@ -158,6 +158,10 @@ def test_the_other_commands_do_not_use_a_mixture(states, data, backup, tmp_path)
         assert "unfinished restore" in fails(backup, "repair", f"--from={data}")
         assert contents(data) == before
 
+        # Without a log, a leftover setting for Iggy would choose another backend.
+        code, out, _ = run(data, "--check-config", wrapper=["env", "IGGY_KAFKA_IGGY_PASSWORD=leftover"])
+        assert code == 0 and "IGGY_KAFKA_BACKEND=embedded " in out, step
+
         with server_on(data) as server:
             assert ("completed an interrupted restore" if step.is_committed else "has restored nothing") in server.log()
 
