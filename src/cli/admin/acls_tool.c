@@ -206,7 +206,8 @@ static void report_removal(struct admin_tool *t, const struct acl *filter,
         tool_fail(t, "%s is not removed: %s", what,
                   tool_error_text(t, result->error_code, result->error_message));
     else if (result->matching_acls_count == 0)
-        report_note("no ACL matches %s; see acls --list", what);
+        report_note("no ACL matches %s%s; see acls --list", what,
+                    t->stalls_count > 0 ? " now. An attempt without a response may have removed some" : "");
 
     for (int32_t i = 0; i < result->matching_acls_count; i++) {
         const struct delete_acls_res_acl *a = &result->matching_acls[i];

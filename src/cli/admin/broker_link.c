@@ -8,6 +8,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <poll.h>
+#include <sched.h>
 #include <semaphore.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -73,11 +74,15 @@ static void adjust(rd_kafka_conf_t *conf) {
 }
 
 static void close_link(void) {
-    assert(the_link.state == LINK_OPEN);
-    shutdown(the_link.fd, SHUT_RDWR);
-    the_link.state = LINK_CLOSED;
+    enum link_state wanted = LINK_WANTED;
+    if (!atomic_compare_exchange_strong(&the_link.state, &wanted, LINK_CLOSED)) {
+        while (the_link.state != LINK_OPEN)
+            sched_yield();
 
-    sem_post(&the_link.is_closed);
+        shutdown(the_link.fd, SHUT_RDWR);
+        the_link.state = LINK_CLOSED;
+        sem_post(&the_link.is_closed);
+    }
     side_drop(&the_link.side, SIDE_PEEKER);
 }
 
@@ -94,7 +99,7 @@ static void require_tls(rd_kafka_t *client) {
             rd_kafka_version_str());
 }
 
-bool broker_link_open(struct import_side *side, const char *address, int64_t deadline_ms) {
+void broker_link_start(const struct import_side *side, const char *address) {
     if (the_link.side.address) {
         close_link();
     } else {
@@ -110,6 +115,10 @@ bool broker_link_open(struct import_side *side, const char *address, int64_t dea
                                          .client_id = side->client_id,
                                          .adjust = adjust};
     the_link.state = LINK_WANTED;
+}
+
+bool broker_link_wait(struct import_side *side, int64_t deadline_ms) {
+    assert(the_link.state != LINK_CLOSED);
     rd_kafka_t *client = side_client(&the_link.side, SIDE_PEEKER);
 
     while (the_link.state != LINK_OPEN) {

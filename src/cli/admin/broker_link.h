@@ -11,12 +11,15 @@
 
 #include "cli/client/side.h"
 
+/* Closes the earlier link. The next one goes to one of the addresses, with the side's properties. */
+void broker_link_start(const struct import_side *side, const char *address);
+
 /*
- * Closes the earlier link, and connects to one of the addresses with the side's properties. The first frame
- * to arrive is the response to a request of the library.
- * False: the deadline has passed, or the login is refused. The side has the reason, and the process must end.
+ * Connects. The first frame to arrive is the response to a request of the library.
+ * False: the deadline has passed, or the login is refused. The side has the reason. A further call continues
+ * the attempt.
  */
-bool broker_link_open(struct import_side *side, const char *address, int64_t deadline_ms) MUST_USE;
+bool broker_link_wait(struct import_side *side, int64_t deadline_ms) MUST_USE;
 
 /* Sends or receives exactly size_bytes. Returns NULL, or the reason after which the link is unusable. */
 const char *broker_link_send(const void *data, size_t size_bytes, int64_t deadline_ms) MUST_USE;

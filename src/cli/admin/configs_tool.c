@@ -206,18 +206,25 @@ static bool add_configured_groups(struct admin_tool *t, struct admin_names *name
 }
 
 static void add_groups(struct admin_tool *t, struct admin_names *names) {
-    for (int b = 0; b < t->metadata->broker_cnt; b++) {
+    for (int b = 0; b < t->metadata->broker_cnt;) {
+        const int stalls_count = t->stalls_count;
         struct list_groups_res listed;
-        do
-            tool_request(t, t->metadata->brokers[b].id, list_groups_req_schema(),
-                         &(struct list_groups_req){0}, &listed);
-        while (tool_repeats(t, NULL, (rd_kafka_resp_err_t)listed.error_code));
+        if (!tool_request(t, t->metadata->brokers[b].id, list_groups_req_schema(),
+                          &(struct list_groups_req){0}, &listed)) {
+            b = 0;
+            continue;
+        }
+        if (tool_repeats(t, NULL, (rd_kafka_resp_err_t)listed.error_code))
+            continue;
 
         if (listed.error_code)
             tool_fail(t, "the list of groups: %s", tool_error_text(t, listed.error_code, STR_NULL));
         add_room(t, names, listed.groups_count);
         for (int32_t i = 0; i < listed.groups_count; i++)
             add_name(t, names, listed.groups[i].group_id);
+
+        /* During a wait, groups can move to a broker that was already asked. */
+        b = t->stalls_count == stalls_count ? b + 1 : 0;
     }
 }
 
@@ -280,31 +287,42 @@ static const char *title_of(struct admin_tool *t, struct config_entity e) {
                      : "the defaults of brokers";
 }
 
-static struct describe_configs_res_resource read_settings(struct admin_tool *t, struct config_entity e) {
+static void fail_for_broker(struct admin_tool *t, struct config_entity e) {
+    tool_fail(t, "broker %s: it is not in the cluster%s. See --describe --entity-type brokers", e.name,
+              t->stalls_count > 0 && t->args.action == DO_ALTER ? ", but may have made the change" : "");
+}
+
+/* NULL: the entity is a broker that is not in the cluster. */
+static struct describe_configs_res_resource *read_settings(struct admin_tool *t, struct config_entity e) {
     struct describe_configs_req_resource resource = {e.kind->type, str_of(e.name), {NULL, -1}};
     const struct describe_configs_req request = {&resource, 1, .include_synonyms = true};
     struct describe_configs_res response;
     do {
-        tool_request(t, broker_for(e), describe_configs_req_schema(), &request, &response);
+        if (!tool_request(t, broker_for(e), describe_configs_req_schema(), &request, &response))
+            return NULL;
         tool_expect_results(response.results_count, 1);
     } while (tool_repeats(t, NULL, (rd_kafka_resp_err_t)response.results->error_code));
-    return *response.results;
+    return response.results;
 }
 
 static void describe(struct admin_tool *t, struct config_entity e, bool is_named) {
     const bool shows_all = t->args.value[ARG_CONFIGS_ALL] != NULL;
     const int source = e.name[0] ? e.kind->source : SOURCE_ALL_BROKERS;
-    const struct describe_configs_res_resource found = read_settings(t, e);
+    const struct describe_configs_res_resource *found = read_settings(t, e);
+    if (!found && is_named)
+        (shows_all ? fail_for_broker : print_missing)(t, e);
+    if (!found)
+        return;
 
     /* The broker is asked first, because its lists also lack the names that the user may not see. */
-    const bool may_be_unknown = is_named && e.kind->type == ENTITY_GROUP && !found.error_code;
-    if (!shows_all && (found.error_code == KERR_UNKNOWN_TOPIC_OR_PARTITION ||
+    const bool may_be_unknown = is_named && e.kind->type == ENTITY_GROUP && !found->error_code;
+    if (!shows_all && (found->error_code == KERR_UNKNOWN_TOPIC_OR_PARTITION ||
                        (may_be_unknown && is_missing_group(t, e.name)))) {
         print_missing(t, e);
         return;
     }
-    if (found.error_code) {
-        tool_fail(t, "%s: %s", title_of(t, e), tool_error_text(t, found.error_code, found.error_message));
+    if (found->error_code) {
+        tool_fail(t, "%s: %s", title_of(t, e), tool_error_text(t, found->error_code, found->error_message));
         return;
     }
 
@@ -313,11 +331,11 @@ static void describe(struct admin_tool *t, struct config_entity e, bool is_named
     else
         puts("Default configs for brokers in the cluster are:");
 
-    if (found.configs_count > 0)
-        qsort(found.configs, (size_t)found.configs_count, sizeof *found.configs, compare_str);
-    for (int32_t i = 0; i < found.configs_count; i++)
-        if (shows_all || found.configs[i].config_source == source)
-            print_setting(t, &found.configs[i]);
+    if (found->configs_count > 0)
+        qsort(found->configs, (size_t)found->configs_count, sizeof *found->configs, compare_str);
+    for (int32_t i = 0; i < found->configs_count; i++)
+        if (shows_all || found->configs[i].config_source == source)
+            print_setting(t, &found->configs[i]);
 }
 
 /* ---- alter ---- */
@@ -328,7 +346,10 @@ static void alter(struct admin_tool *t, struct config_entity e,
     const struct incremental_alter_configs_req request = {&edits, 1, .validate_only = false};
     struct incremental_alter_configs_res response;
     do {
-        tool_request(t, broker_for(e), incremental_alter_configs_req_schema(), &request, &response);
+        if (!tool_request(t, broker_for(e), incremental_alter_configs_req_schema(), &request, &response)) {
+            fail_for_broker(t, e);
+            return;
+        }
         tool_expect_results(response.responses_count, 1);
     } while (tool_repeats(t, NULL, (rd_kafka_resp_err_t)response.responses->error_code));
 
@@ -360,11 +381,6 @@ int configs_tool_run(char **words) {
         const struct admin_names names = all_names(t, e.kind->type);
         for (int i = 0; i < names.count; i++)
             describe(t, (struct config_entity){e.kind, names.items[i]}, false);
-    } else if (e.kind->type == ENTITY_BROKER && !has_name(all_names(t, ENTITY_BROKER), e.name)) {
-        if (alters || t->args.value[ARG_CONFIGS_ALL])
-            tool_fail(t, "broker %s: it is not in the cluster. See --describe --entity-type brokers", e.name);
-        else
-            print_missing(t, e);
     } else if (alters) {
         alter(t, e, edits);
     } else {

@@ -10,11 +10,13 @@
 #define FRAME_BYTES_MAX (100 << 20)
 #define ELEMENTS_MAX    1000000 /* of a list in a response */
 #define PAUSE_US        250000  /* before a new connection */
+#define SILENT_MS       2000    /* of the wait for a connection, before a note and new metadata */
 #define NOT_VALID       "the broker's response is not valid. Check that --bootstrap-server names a Kafka broker"
 
 static struct {
     bool is_open;
     int32_t broker_id;
+    const char *address;
     uint32_t correlation_id;
     struct api_versions_res versions;
 } peer;
@@ -80,6 +82,7 @@ static const char *exchange(struct admin_tool *t, const struct schema *schema, i
 
 /* ---- the connection ---- */
 
+/* NULL: the broker is not in the cluster. */
 static const char *address_of(struct admin_tool *t, int32_t broker_id) {
     for (int i = 0; i < t->metadata->broker_cnt; i++) {
         const rd_kafka_metadata_broker_t *b = &t->metadata->brokers[i];
@@ -87,46 +90,74 @@ static const char *address_of(struct admin_tool *t, int32_t broker_id) {
             return strchr(b->host, ':') ? TOOL_TEXT(t, "[%s]:%d", b->host, b->port)
                                         : TOOL_TEXT(t, "%s:%d", b->host, b->port);
     }
-
-    assert(broker_id == ANY_BROKER);
-    return t->side.address;
+    return broker_id == ANY_BROKER ? t->side.address : NULL;
 }
 
-/* Ends the process at the deadline. Otherwise the next request gets a new connection. */
-static void take_loss(struct admin_tool *t, const char *problem, int64_t deadline_ms) {
+/* Ends the process at the deadline. False: new metadata lacks the broker, or has another address for it. */
+static bool take_stall(struct admin_tool *t, const char *problem, int64_t deadline_ms) {
     const bool may_change = !(t->args.action & (DO_LIST | DO_DESCRIBE));
-    const char *address = address_of(t, peer.broker_id);
     if (clock_ms() >= deadline_ms)
         report_fatal("no response to a request from the broker at %s: %s. Check that it runs, its advertised "
                      "address and its log%s",
-                     address, problem,
+                     peer.address, problem,
                      may_change ? ". The change may have been made; repeat the command" : "");
 
-    report_note("waiting for the broker at %s: %s", address, problem);
+    if (t->stalls_count++ == 0)
+        report_note("waiting for the broker at %s: %s", peer.address, problem);
     peer.is_open = false;
     usleep(PAUSE_US);
+
+    const rd_kafka_metadata_t *metadata =
+        peer.broker_id == ANY_BROKER ? NULL : side_metadata(&t->side, SIDE_PEEKER, SILENT_MS);
+    if (!metadata)
+        return true;
+
+    rd_kafka_metadata_destroy(t->metadata);
+    t->metadata = metadata;
+    const char *address = address_of(t, peer.broker_id);
+    return address && strcmp(address, peer.address) == 0;
 }
 
-static void connect_to(struct admin_tool *t, int32_t broker_id, int64_t deadline_ms) {
-    while (!peer.is_open || peer.broker_id != broker_id) {
-        peer.broker_id = broker_id;
-        peer.is_open = broker_link_open(&t->side, address_of(t, broker_id), deadline_ms);
-        if (!peer.is_open && t->side.refuses_login) {
+/* False: the broker is no longer at this address. */
+static bool open_link(struct admin_tool *t, int64_t deadline_ms) {
+    broker_link_start(&t->side, peer.address);
+    for (;;) {
+        const int64_t until_ms = clock_ms() + SILENT_MS;
+        if (broker_link_wait(&t->side, until_ms < deadline_ms ? until_ms : deadline_ms))
+            return true;
+
+        if (t->side.refuses_login) {
             side_report_failure(&t->side);
             fflush(stdout);
             _exit(1);
         }
+        if (!take_stall(t, t->side.last_reason[0] ? t->side.last_reason : "timed out", deadline_ms))
+            return false;
+    }
+}
+
+/* False: the broker is not in the cluster. */
+static bool connect_to(struct admin_tool *t, int32_t broker_id, int64_t deadline_ms) {
+    while (!peer.is_open || peer.broker_id != broker_id) {
+        peer.is_open = false;
+        peer.broker_id = broker_id;
+        peer.address = address_of(t, broker_id);
+        if (!peer.address)
+            return false;
+        if (!open_link(t, deadline_ms))
+            continue;
 
         struct rbuf for_library;
-        const char *problem = peer.is_open             ? receive_frame(t, deadline_ms, &for_library)
-                              : t->side.last_reason[0] ? t->side.last_reason
-                                                       : "timed out";
+        const char *problem = receive_frame(t, deadline_ms, &for_library);
         if (!problem)
             problem = exchange(t, api_versions_req_schema(), 0, &(struct api_versions_req){0}, deadline_ms,
                                &peer.versions);
+
+        peer.is_open = true;
         if (problem)
-            take_loss(t, problem, deadline_ms);
+            take_stall(t, problem, deadline_ms);
     }
+    return true;
 }
 
 static int16_t common_version(const struct schema *schema) {
@@ -144,13 +175,12 @@ int16_t tool_request_version(struct admin_tool *t, const struct schema *schema) 
     return common_version(schema);
 }
 
-void tool_request(struct admin_tool *t, int32_t broker_id, const struct schema *schema, const void *request,
+bool tool_request(struct admin_tool *t, int32_t broker_id, const struct schema *schema, const void *request,
                   void *response_out) {
     assert(t->metadata);
     const int64_t deadline_ms = clock_ms() + t->side.timeout_ms;
 
-    for (;;) {
-        connect_to(t, broker_id, deadline_ms);
+    while (connect_to(t, broker_id, deadline_ms)) {
         const int16_t version = common_version(schema);
         if (version < 0)
             report_fatal(
@@ -161,9 +191,12 @@ void tool_request(struct admin_tool *t, int32_t broker_id, const struct schema *
 
         const char *problem = exchange(t, schema, version, request, deadline_ms, response_out);
         if (!problem)
-            return;
-        take_loss(t, problem, deadline_ms);
+            return true;
+        take_stall(t, problem, deadline_ms);
     }
+
+    assert(broker_id != ANY_BROKER);
+    return false;
 }
 
 /* ---- responses ---- */

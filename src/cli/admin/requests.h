@@ -17,9 +17,10 @@ int16_t tool_request_version(struct admin_tool *t, const struct schema *schema);
  * Sends a request, a struct of the schema, and decodes its response into the tool's arena. The request is
  * repeated after a lost connection, so a repetition must be harmless. The process ends without a valid
  * response within --timeout, and if the broker lacks this API.
- * broker_id  ANY_BROKER, or one of t->metadata
+ * Each wait counts in t->stalls_count, and can replace t->metadata.
+ * False, never with ANY_BROKER: the broker is not in the cluster, and there is no response.
  */
-void tool_request(struct admin_tool *t, int32_t broker_id, const struct schema *schema, const void *request,
+bool tool_request(struct admin_tool *t, int32_t broker_id, const struct schema *schema, const void *request,
                   void *response_out);
 
 /* Ends the process unless a response has one result for each part of its request. */

@@ -6,6 +6,7 @@ import os
 import struct
 import subprocess
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
@@ -20,7 +21,7 @@ from tests.support.server import ROOT_USER, environment, reserve_port
 
 pytestmark = pytest.mark.build("asan")
 
-DESCRIBE_ACLS, INCREMENTAL_ALTER_CONFIGS = 29, 44
+DESCRIBE_ACLS, DELETE_ACLS, INCREMENTAL_ALTER_CONFIGS = 29, 31, 44
 
 
 @pytest.fixture(scope="module")
@@ -114,10 +115,39 @@ def test_a_change_is_repeated_after_a_lost_connection(side, topic, user):
     assert "waiting for the broker" in done.stderr and side.config(topic)["retention.ms"] == "1000"
 
 
+def test_a_removal_whose_response_is_lost_is_not_called_a_miss(side, user):
+    losses = [ConnectionError]
+
+    def lose_once(body):
+        if losses:
+            raise losses.pop()
+        return body
+
+    side.set_acls("allow app read topic a")
+    with relayed(side, DELETE_ACLS, change=lose_once) as address:
+        done = run("acls --remove --topic a --force", *user(address=address))
+    assert "may have removed" in done.stderr and not side.acls()
+
+
 def test_a_list_without_a_response_fails_after_the_timeout(side, user):
     with relayed(side, DESCRIBE_ACLS, lambda: False) as address:
         done = run("acls --list --timeout 1000", *user(address=address), code=1)
     assert done.stdout == "" and "no response" in done.stderr
+
+
+def test_the_wait_for_a_failed_broker_ends_when_it_has_left_the_cluster():
+    with deployment("0.11", gateways=2) as cluster, ThreadPoolExecutor() as pool:
+        options = ["--bootstrap-server", cluster.bootstrap]
+        run("configs --alter --group shop --add-config consumer.session.timeout.ms=50000", *options)
+
+        cluster[2].kill()
+        groups = pool.submit(run, "configs --describe --group shop", *options)
+        brokers = pool.submit(run, "configs --describe --entity-type brokers", *options)
+        change = run("configs --alter --broker 2 --add-config log.retention.ms=1000", *options, code=1)
+
+        assert "consumer.session.timeout.ms=50000" in groups.result().stdout
+        assert "broker 1" in brokers.result().stdout and "broker 2" not in brokers.result().stdout
+        assert "not in the cluster" in change.stdout
 
 
 @pytest.mark.parametrize("change", [lambda body: body[:-3], lambda body: b"\1" + body, lambda _: bytes(5) + b"\1\0"], ids=["cut", "tagged", "no result"])
