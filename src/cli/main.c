@@ -1,8 +1,8 @@
 /*
  * The program behind "iggy-gateway-kafka import", which starts it with each option as --name=value. It is a
  * program of its own so that the server does not link librdkafka. Exit codes: as the server's.
- * The commands topics and groups start it with their name and their arguments. An argument of local_broker.h can
- * come first.
+ * The commands topics, groups, configs, acls, produce, consume and restore --topic start it with their name
+ * and their arguments. An argument of local_broker.h can come first.
  */
 #include <errno.h>
 #include <stdio.h>

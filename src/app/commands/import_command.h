@@ -1,4 +1,4 @@
-/* The commands import, topics and groups, which replace this process by the program of src/cli. */
+/* The commands that are Kafka clients. They replace this process by the program of src/cli. */
 #ifndef APP_COMMANDS_IMPORT_COMMAND_H
 #define APP_COMMANDS_IMPORT_COMMAND_H
 

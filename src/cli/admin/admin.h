@@ -1,4 +1,4 @@
-/* The commands topics and groups, with the options and output of kafka-topics.sh and kafka-consumer-groups.sh. */
+/* The commands topics, groups, configs and acls, with the options and output of Kafka's tools. */
 #ifndef CLI_ADMIN_ADMIN_H
 #define CLI_ADMIN_ADMIN_H
 

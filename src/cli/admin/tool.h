@@ -1,6 +1,7 @@
 /*
- * What the commands topics and groups share: the connection, admin calls and output. Main thread; the calls
- * block. A command is a short process, so its arena and its lists of partitions are freed only by its end.
+ * What the commands with the syntax of Kafka's tools share: the connection, admin calls and output. Main
+ * thread; the calls block. A command is a short process, so its arena and its lists of partitions are freed
+ * only by its end.
  */
 #ifndef CLI_ADMIN_TOOL_H
 #define CLI_ADMIN_TOOL_H
@@ -15,7 +16,7 @@
 #define TOOL_TEXT(t, ...) ((char *)needed((char *)arena_printf(&(t)->arena, __VA_ARGS__).ptr))
 
 struct admin_tool {
-    const char *command;      /* "topics" or "groups" */
+    const char *command;      /* such as "topics" */
     const char *error_prefix; /* that of Kafka's tool */
     struct arena arena;
     struct admin_arguments args;

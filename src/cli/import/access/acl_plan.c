@@ -133,7 +133,7 @@ static bool locks_out(const struct acl_facts *facts, const struct acl *denial) {
 const char *acl_plan_obstacle(const struct acl_facts *facts, const struct acl *acl) {
     if (acl_filter_problem(acl))
         return "the loaded librdkafka lacks its resource type or operation. Create it on the target with "
-               "kafka-acls.sh";
+               "iggy-gateway-kafka acls, or with kafka-acls.sh for a delegation token or a user";
     if (acl->permission == ACL_ALLOW)
         return NULL;
 

@@ -11,6 +11,7 @@
 #include "cli/import/groups.h"
 
 #define REFUSALS_MAX 20 /* that get a row of their own */
+#define LIST_SOURCE  "iggy-gateway-kafka acls --list --bootstrap-server SOURCE --command-config FILE"
 
 static const char *in_words(struct import_run *r, const struct acl_set *sets, int sets_count) {
     struct name_line line = {0};
@@ -35,10 +36,9 @@ static bool check_source(struct import_run *r, const struct acl_evidence *source
                     "--acls: the source serves no stored ACLs at this address. Use a listener with logins, "
                     "or leave out --acls");
     else if (standing == ACLS_UNPROVEN && acl_evidence_may_be_empty(source))
-        run_add_row(
-            r, ROW_ACLS, ACLS_ROW_NAME, ROW_UNKNOWN,
-            "--acls: the source has no ACLs, or shows this user none. Check it with kafka-acls.sh --list. "
-            "Then leave out --acls, or grant Describe on the cluster");
+        run_add_row(r, ROW_ACLS, ACLS_ROW_NAME, ROW_UNKNOWN,
+                    "--acls: the source has no ACLs, or shows this user none. Check it with " LIST_SOURCE
+                    ". Then leave out --acls, or grant Describe on the cluster");
     else if (standing == ACLS_UNPROVEN)
         run_add_row(r, ROW_ACLS, ACLS_ROW_NAME, ROW_UNKNOWN,
                     "--acls: the %s does not show all ACLs to this user. Grant it %s on the cluster",
@@ -46,7 +46,7 @@ static bool check_source(struct import_run *r, const struct acl_evidence *source
     else if (source->listed.count == 0)
         report_note(
             "--acls: the source lists no ACLs, so none are copied or compared. librdkafka also gives an "
-            "empty list after an error. Check it with kafka-acls.sh --list");
+            "empty list after an error. Check it with " LIST_SOURCE);
 
     /* --verify also looks for ACLs that only the target has. */
     return standing == ACLS_WHOLE || (standing == ACLS_NO_AUTHORIZER && r->job->mode == IMPORT_VERIFY);
