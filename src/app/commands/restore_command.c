@@ -44,11 +44,15 @@ static int refuse(enum status st, const struct store_inspection *work, const str
             "%s. The restore is unfinished, and no file is lost. Fix the cause and start the "
             "broker, which completes it",
             work->error.text);
-    return commands_fail(EXIT_FAILURE, "%s.%s Nothing was restored", work->error.text, advice_after(st));
+    return commands_fail(EXIT_FAILURE, "%s.%s %s", work->error.text, advice_after(st),
+                         restore->is_earlier_unfinished
+                             ? "This restore has not begun, but an earlier restore is unfinished. The next "
+                               "start completes that one"
+                             : "Nothing was restored");
 }
 
 static void print_earlier(const struct store_restore *restore) {
-    if (restore->earlier.end == RESTORE_COMPLETED && !restore->is_unfinished)
+    if (restore->earlier.end == RESTORE_COMPLETED && !restore->is_earlier_unfinished)
         printf("An interrupted restore was completed first. Any data from before that restore is in %s/%s.\n",
                restore->data_dir, restore->earlier.kept[0] ? restore->earlier.kept : "replaced-*");
 }

@@ -50,6 +50,39 @@ static bool is_movable(int dir_fd, const char *name) {
     return own.st_dev == folder.st_dev && faccessat(dir_fd, name, W_OK, AT_EACCESS) == 0;
 }
 
+struct tree_check {
+    const struct restore_run *run;
+    char path[PATH_MAX]; /* of the folder that is listed */
+};
+
+/*
+ * A relative link would break in replaced-TIME. A mount would move there, and hide the restored files after the
+ * next boot. Unreadable files are no reason to refuse, because the restore is their remedy.
+ */
+static enum status check_tree(void *check, int folder_fd, const char *name) {
+    struct tree_check *t = check;
+    struct statx file;
+    char first;
+    enum status st = ST_OK;
+    if (statx(folder_fd, name, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &file) != 0)
+        return ST_OK;
+
+    const size_t len = strlen(t->path);
+    snprintf(t->path + len, sizeof t->path - len, "/%s", name);
+    if (file.stx_attributes & STATX_ATTR_MOUNT_ROOT)
+        st = store_refuse(&t->run->call->error, ST_INVALID,
+                          "%s is a mount point. Unmount it, or restore into an empty directory", t->path);
+    else if (S_ISLNK(file.stx_mode) && readlinkat(folder_fd, name, &first, 1) == 1 && first != '/')
+        st = store_refuse(&t->run->call->error, ST_INVALID,
+                          "%s is a relative link, which would break when it is moved aside. Make it absolute",
+                          t->path);
+    else if (S_ISDIR(file.stx_mode))
+        st = file_each_name(folder_fd, name, check_tree, t);
+
+    t->path[len] = '\0';
+    return st == ST_INVALID ? st : ST_OK;
+}
+
 static enum status check_name(void *run, int dir_fd, const char *name) {
     const struct restore_run *r = run;
     struct stat file;
@@ -63,13 +96,18 @@ static enum status check_name(void *run, int dir_fd, const char *name) {
             &r->call->error, ST_INVALID,
             "the restore would replace %s/%s, which has the backup. Move the backup elsewhere",
             r->restore->data_dir, name);
-    if (is_replaced && !is_movable(dir_fd, name))
+    if (!is_replaced)
+        return ST_OK;
+    if (!is_movable(dir_fd, name))
         return store_refuse(
             &r->call->error, ST_INVALID,
             "%s/%s can't be moved aside: it is a mount point, or is protected from this user. "
             "Change that, or restore into an empty directory",
             r->restore->data_dir, name);
-    return ST_OK;
+
+    struct tree_check tree = {.run = r};
+    snprintf(tree.path, sizeof tree.path, "%s", r->restore->data_dir);
+    return check_tree(&tree, dir_fd, name);
 }
 
 static enum status check_places(struct restore_run *r) {
@@ -224,9 +262,7 @@ static enum status copy_and_commit(const struct restore_run *r) {
 }
 
 static enum status settle(const struct restore_run *r, struct restore_outcome *out) {
-    const enum status st = restore_switch_settle(r->dir_fd, out);
-    r->restore->is_unfinished = st && out->end == RESTORE_COMPLETED;
-    return failed(r, st, "its files can't be exchanged");
+    return failed(r, restore_switch_settle(r->dir_fd, out), "its files can't be exchanged");
 }
 
 static enum status replace_files(const struct restore_run *r) {
@@ -249,6 +285,7 @@ static enum status replace_files(const struct restore_run *r) {
     }
 
     ASSERT_ALWAYS(restore->own.end == RESTORE_COMPLETED);
+    restore->is_unfinished = settled != ST_OK;
     return settled;
 }
 
@@ -268,6 +305,8 @@ enum status store_restore(struct store_inspection *call, struct store_restore *r
         st = take_directory(&r);
     if (!st)
         st = replace_files(&r);
+    restore->is_earlier_unfinished =
+        st && !restore->is_unfinished && r.dir_fd >= 0 && file_exists(r.dir_fd, RESTORE_UNFINISHED_FOLDER);
 
     file_close(&r.lock_fd);
     file_close(&r.dir_fd);

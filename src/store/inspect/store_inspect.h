@@ -91,12 +91,13 @@ struct store_restore {
     struct restore_outcome earlier, own; /* of an interrupted restore that was found, and of this one */
     uid_t owner;                         /* of the restored files */
     bool is_unfinished; /* an error came after the commit: the next start or restore completes the exchange */
+    bool is_earlier_unfinished; /* after an error: the same holds for an earlier restore */
 };
 
 /*
  * Check the backup call->data_dir, and exchange the data of restore->data_dir for a copy of it, under that
  * directory's lock. The backup is only read. After a crash, store_open finds the old or the new data; after an
- * error the old data, unless is_unfinished is set.
+ * error the old data, unless a restore is unfinished.
  * ST_IN_USE: a server has the lock; ST_CORRUPT: of the backup; ST_INVALID: a path is refused; ST_NO_SPACE;
  * ST_READ_ONLY: the caller lacks a permission; ST_NOT_FOUND: no backup; ST_IO.
  */

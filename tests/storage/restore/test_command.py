@@ -2,12 +2,14 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import termios
 
 import pytest
 
+from tests import ROOT
 from tests.operations.commands.inspection import fails, run, spawn, succeeds, tree
 from tests.storage.durability.load import PATIENCE_S
 from tests.storage.durability.test_disk import Mount, ends_badly
@@ -54,6 +56,56 @@ def test_a_restore_keeps_the_replaced_files_and_they_can_be_restored(data, backu
 
     succeeds(data, "restore", kept)
     assert served(data) == LATEST and contents(kept) == before and len(kept_in(data)) == 2
+
+
+@pytest.mark.parametrize("data", ["killed"], indirect=True)
+def test_going_back_returns_the_records_that_only_the_journal_has(data, backup):
+    saved = (data / SEGMENT).read_bytes()
+    os.truncate(data / SEGMENT, saved.index(b"second") + len(b"second") + 1)  # as after a power cut
+    assert any(b"third" in path.read_bytes() for path in data.glob("journal-*"))
+
+    succeeds(data, "restore", backup)
+    succeeds(data, "restore", *kept_in(data))
+    assert served(data) == LATEST
+
+
+def test_going_back_to_a_corrupt_directory_works_after_its_repair(data, backup):
+    flip(data / SEGMENT, 60)
+    succeeds(data, "restore", backup)
+    (kept,) = kept_in(data)
+    assert "is corrupt" in fails(data, "restore", kept) and served(data) == SAVED
+
+    succeeds(kept, "repair", "--apply")
+    succeeds(data, "restore", kept)
+    assert served(data) == (LATEST[0] | {"t": [b"second", b"third"]}, LATEST[1])
+
+
+def test_each_file_that_the_design_lists_is_replaced(data, backup):
+    listing = (ROOT / "docs/internals/STORE.md").read_text().split("```")[1]
+    columns = [line.partition("  ")[0] for line in listing.splitlines()]
+    listed = {name.partition("/")[0] for column in columns for name in re.split(", | to ", column)}
+    listed = {name for name in listed if name and not re.search("^lock$|restore|^replaced-", name)}
+    assert {"topics", "catalog.former", "accept-loss"} < listed
+
+    for name in listed:
+        (data / name).touch()
+    succeeds(data, "restore", backup)
+    assert listed <= names(*kept_in(data))
+
+
+@pytest.mark.parametrize("linked", ["topics", "topics/1/1"])
+@pytest.mark.parametrize("data", ["killed"], indirect=True)
+def test_a_link_to_another_disk_must_still_work_in_the_replaced_directory(linked, data, backup, tmp_path):
+    link = data / linked
+    target = link.rename(tmp_path / "other disk")
+    link.symlink_to(os.path.relpath(target, link.parent))
+    assert f"{link} is a relative link" in fails(data, "restore", backup) and not kept_in(data)
+
+    link.unlink()
+    link.symlink_to(target)
+    succeeds(data, "restore", backup)
+    succeeds(data, "restore", *kept_in(data))
+    assert served(data) == LATEST
 
 
 def test_a_backup_and_other_files_in_the_data_directory_stay(data, backup):
@@ -244,6 +296,8 @@ def test_a_new_mount_point_goes_to_the_owner_of_a_read_only_backup(kind, states,
 def test_files_that_cannot_be_moved_are_found_before_any_change(data, backup):
     with Mount(data / "topics", "size=1m"):
         assert "topics can't be moved aside" in fails(data, "restore", backup)
+    with Mount(data / "topics/1/1", "size=1m"):
+        assert "topics/1/1 is a mount point" in fails(data, "restore", backup)
 
     give(data, NOBODY)
     os.chown(data / "topics", 0, 0)

@@ -166,6 +166,17 @@ def test_the_other_commands_do_not_use_a_mixture(states, data, backup, tmp_path)
             assert ("completed an interrupted restore" if step.is_committed else "has restored nothing") in server.log()
 
 
+def test_a_failed_repetition_says_that_a_start_completes_the_earlier_restore(states, data, backup, tmp_path):
+    step = first(steps_of(data, backup), '"replaced-')
+    renew(data, states / "stopped")
+    kill_at(step, data, backup)
+
+    for source, wrapper in (tmp_path / "mistyped", ()), (states / "stopped", strace("-o", os.devnull, "--inject=fsync:error=EIO")):
+        text = fails(data, "restore", source, wrapper=wrapper)
+        assert text.count("\n") == 1 and text.endswith("an earlier restore is unfinished. The next start completes that one\n")
+    assert served(data) == SAVED
+
+
 def test_a_new_password_completes_the_restore_first(data, tmp_path):
     with server_on(tmp_path / "source", iggy=True) as server:
         succeeds(server.data, "backup", tmp_path / "backup")
