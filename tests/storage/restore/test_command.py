@@ -80,6 +80,12 @@ def test_going_back_to_a_corrupt_directory_works_after_its_repair(data, backup):
     assert served(data) == (LATEST[0] | {"t": [b"second", b"third"]}, LATEST[1])
 
 
+def test_the_advice_for_a_corrupt_catalog_names_the_directory_to_repair(data, backup):
+    overwrite(backup / "catalog.db", 0, bytes(512))
+    code, out, errors = run(data, "restore", backup)
+    assert code == 1 and "the catalog can't be used" in out and "repair --data-dir=COPY" in errors
+
+
 def test_each_file_that_the_design_lists_is_replaced(data, backup):
     listing = (ROOT / "docs/internals/STORE.md").read_text().split("```")[1]
     columns = [line.partition("  ")[0] for line in listing.splitlines()]
