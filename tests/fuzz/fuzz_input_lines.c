@@ -21,7 +21,8 @@ static void parse(const struct line_form *form, struct str line) {
     }
 
     ASSERT_ALWAYS(is_inside(r.headers, line) && is_inside(r.key, line) && is_inside(r.value, line));
-    ASSERT_ALWAYS(r.value.len < 0 ? form->null_marker.len >= 0 : r.value.ptr + r.value.len == line.ptr + line.len);
+    ASSERT_ALWAYS(r.value.len < 0 ? form->null_marker.len >= 0
+                                  : r.value.ptr + r.value.len == line.ptr + line.len);
     ASSERT_ALWAYS(form->has_key || form->has_headers || r.value.len < 0 || r.value.len == line.len);
 
     for (struct str name, value; line_next_header(form, &r.headers, &name, &value);) {
@@ -35,7 +36,8 @@ static struct str expected_line(struct str *rest, struct str given) {
     const struct str separator = given.len < 0 ? STR("\n") : given;
     struct str line = {rest->ptr, 0};
     while (line.len < rest->len &&
-           !(separator.len > 0 && str_begins_with((struct str){line.ptr + line.len, rest->len - line.len}, separator)))
+           !(separator.len > 0 &&
+             str_begins_with((struct str){line.ptr + line.len, rest->len - line.len}, separator)))
         line.len++;
 
     const int32_t left = rest->len - line.len - separator.len;

@@ -1,8 +1,10 @@
 #include "cli/records/printer.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -65,6 +67,9 @@ void printer_init(struct record_printer *p, struct admin_tool *t) {
     p->key_bytes = number_bytes_of(t, key_class.ptr);
     p->value_bytes = number_bytes_of(t, value_class.ptr);
     p->header_bytes = number_bytes_of(t, header_class.ptr);
+
+    struct stat output;
+    p->is_pipe = fstat(STDOUT_FILENO, &output) == 0 && S_ISFIFO(output.st_mode);
 
     const char *formatter = t->args.value[ARG_FORMATTER];
     if (formatter && !is_class(formatter, "DefaultMessageFormatter"))
@@ -216,11 +221,24 @@ void printer_add(struct record_printer *p, const rd_kafka_message_t *message) {
         printer_flush(p);
 }
 
+/* A pipe takes up to PIPE_BUF bytes whole or not at all, so a signal cuts only a larger record. */
+static int32_t write_end(const struct record_printer *p, int32_t done, int32_t *mark) {
+    if (!p->is_pipe)
+        return p->len;
+
+    while (p->marks[*mark].end <= done ||
+           (*mark + 1 < p->marks_count && p->marks[*mark + 1].end - done <= PIPE_BUF))
+        ++*mark;
+    assert(*mark < p->marks_count);
+    return p->marks[*mark].end;
+}
+
 /* Returns the bytes that were written. */
 static int32_t write_buffer(struct record_printer *p) {
-    int32_t done = 0;
+    int32_t done = 0, mark = 0;
     while (done < p->len) {
-        const ssize_t len = write(STDOUT_FILENO, p->buffer + done, (size_t)(p->len - done));
+        const ssize_t len =
+            write(STDOUT_FILENO, p->buffer + done, (size_t)(write_end(p, done, &mark) - done));
         done += len > 0 ? (int32_t)len : 0;
 
         if (len < 0 && errno == EAGAIN) {
@@ -240,11 +258,16 @@ void printer_flush(struct record_printer *p) {
     const int32_t done = write_buffer(p);
     p->has_stopped |= done < p->len;
 
+    int32_t whole = 0;
     for (int32_t i = 0; i < p->marks_count && p->marks[i].end <= done; i++) {
         const struct printer_mark mark = p->marks[i];
+        whole = mark.end;
         p->printed_count += mark.is_record;
         if (mark.place >= 0)
             p->positions->elems[mark.place].offset = mark.next_offset;
     }
+
+    if (done < p->len && done > whole && !p->tool->has_failed)
+        report_note("the last record is cut off, because the standard output takes no more");
     p->len = p->marks_count = 0;
 }

@@ -27,6 +27,7 @@ struct record_printer {
     int64_t printed_count; /* of those, the ones that are written whole */
     bool has_stopped;      /* the output is closed or stuck, or a record cannot be printed */
 
+    bool is_pipe; /* the standard output */
     char *buffer;
     struct printer_mark *marks;
     int32_t len, room, marks_count, marks_room;

@@ -15,6 +15,7 @@
 #define BUFFER_BYTES    (32 << 20)
 #define BATCH_BYTES     1000000
 #define DELIVERY_MS     60000
+#define PENDING_MAX     256
 #define IN_FLIGHT_MAX   5
 #define SILENT_MS       2000 /* of the wait for the topic, before a note */
 #define TOPIC_PAUSE_US  20000
@@ -26,6 +27,10 @@ struct produce_tool {
     struct line_form form;
     rd_kafka_topic_t *topic; /* from the first record */
     int64_t lines_count, failed_count;
+
+    /* Records without headers, which borrow from the input. One call for many saves locks and clock reads. */
+    rd_kafka_message_t pending[PENDING_MAX];
+    int pending_count;
 };
 
 /* ---- options ---- */
@@ -132,7 +137,8 @@ static void fail_line(struct produce_tool *p, int64_t number, rd_kafka_resp_err_
     if (p->failed_count++ >= NAMED_LINES_MAX)
         return;
 
-    const char *reason = rd_kafka_err2str(error);
+    const bool is_fatal = error == RD_KAFKA_RESP_ERR__FATAL;
+    const char *reason = rd_kafka_err2str(is_fatal ? rd_kafka_fatal_error(p->client.kafka, NULL, 0) : error);
     if (may_be_stored)
         report_error("line %" PRId64
                      " may not be stored: %s. Read the end of the topic before you send it again",
@@ -171,38 +177,58 @@ static void open_topic(struct produce_tool *p) {
                          "create it with iggy-gateway-kafka topics --create",
                          name, rd_kafka_err2str(error));
         if (clock_ms() - begin_ms >= SILENT_MS)
-            report_note("waiting for the topic %s: %s", name, rd_kafka_err2str(error));
+            report_note("waiting for the topic %s: %s. If it does not exist, create it with "
+                        "iggy-gateway-kafka topics --create",
+                        name, rd_kafka_err2str(error));
         usleep(clock_ms() - begin_ms < SILENT_MS ? TOPIC_PAUSE_US : RECORD_POLL_MS * 1000);
     }
 }
 
-static const char *pointer_of(struct str part) {
-    return part.len < 0 ? NULL : part.ptr;
+static void *pointer_of(struct str part) {
+    return part.len < 0 ? NULL : (void *)part.ptr;
 }
 
 static size_t size_of(struct str part) {
     return part.len < 0 ? 0 : (size_t)part.len;
 }
 
-static rd_kafka_resp_err_t enqueue(struct produce_tool *p, struct line_record r) {
-    /* NOLINTNEXTLINE(performance-no-int-to-ptr): the line's number is all that a delivery report needs */
-    void *number = (void *)(intptr_t)p->lines_count;
-    rd_kafka_headers_t *headers = r.headers.len < 0 ? NULL : rd_kafka_headers_new(1);
-    for (struct str name, value; line_next_header(&p->form, &r.headers, &name, &value);)
+/* A full queue refuses all later records of a call too, so the order is kept. */
+static void enqueue_pending(struct produce_tool *p) {
+    for (int done = 0; done < p->pending_count;) {
+        rd_kafka_produce_batch(p->topic, RD_KAFKA_PARTITION_UA, RD_KAFKA_MSG_F_COPY, p->pending + done,
+                               p->pending_count - done);
+        for (; done < p->pending_count && p->pending[done].err != RD_KAFKA_RESP_ERR__QUEUE_FULL; done++)
+            if (p->pending[done].err)
+                fail_line(p, (intptr_t)p->pending[done]._private, p->pending[done].err, false);
+
+        if (done < p->pending_count)
+            rd_kafka_poll(p->client.kafka, RECORD_POLL_MS);
+    }
+    p->pending_count = 0;
+}
+
+static void enqueue_with_headers(struct produce_tool *p, const rd_kafka_message_t *m, struct str text) {
+    rd_kafka_headers_t *headers = rd_kafka_headers_new(1);
+    for (struct str name, value; line_next_header(&p->form, &text, &name, &value);)
         rd_kafka_header_add(headers, name.ptr, name.len, pointer_of(value), (ssize_t)size_of(value));
 
-    const rd_kafka_resp_err_t error =
-        rd_kafka_producev(p->client.kafka, RD_KAFKA_V_RKT(p->topic), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
-                          RD_KAFKA_V_KEY(pointer_of(r.key), size_of(r.key)),
-                          RD_KAFKA_V_VALUE((void *)pointer_of(r.value), size_of(r.value)),
-                          RD_KAFKA_V_OPAQUE(number), RD_KAFKA_V_HEADERS(headers), RD_KAFKA_V_END);
-    if (error && headers)
+    rd_kafka_resp_err_t error;
+    while ((error = rd_kafka_producev(
+                p->client.kafka, RD_KAFKA_V_RKT(p->topic), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
+                RD_KAFKA_V_KEY(m->key, m->key_len), RD_KAFKA_V_VALUE(m->payload, m->len),
+                RD_KAFKA_V_OPAQUE(m->_private), RD_KAFKA_V_HEADERS(headers), RD_KAFKA_V_END)) ==
+           RD_KAFKA_RESP_ERR__QUEUE_FULL)
+        rd_kafka_poll(p->client.kafka, RECORD_POLL_MS);
+
+    if (error) {
         rd_kafka_headers_destroy(headers);
-    return error;
+        fail_line(p, p->lines_count, error, false);
+    }
 }
 
 /* Each record ends within delivery.timeout.ms. */
 static void flush(struct produce_tool *p) {
+    enqueue_pending(p);
     while (rd_kafka_flush(p->client.kafka, RECORD_POLL_MS) == RD_KAFKA_RESP_ERR__TIMED_OUT)
         if (record_stop_is_overdue)
             report_note("waiting for the broker to confirm the last records; a second signal does not wait");
@@ -213,7 +239,7 @@ static bool send_line(struct produce_tool *p, struct str line) {
     struct line_record record;
     const char *problem = line_parse(&p->form, line, &record);
     if (problem) {
-        report_error("%s on line number %" PRId64
+        report_error("the input cannot be parsed: %s on line number %" PRId64
                      ". Only the lines before it are sent; correct that line, or "
                      "--reader-property",
                      problem, p->lines_count);
@@ -223,16 +249,20 @@ static bool send_line(struct produce_tool *p, struct str line) {
 
     if (!p->topic)
         open_topic(p);
-    rd_kafka_resp_err_t error;
-    while ((error = enqueue(p, record)) == RD_KAFKA_RESP_ERR__QUEUE_FULL)
-        rd_kafka_poll(p->client.kafka, RECORD_POLL_MS);
+    if (record.headers.len >= 0 || p->pending_count == PENDING_MAX)
+        enqueue_pending(p);
 
-    /* After a fatal error, the producer refuses all records. */
-    const bool is_fatal = error == RD_KAFKA_RESP_ERR__FATAL;
-    if (error)
-        fail_line(p, p->lines_count, is_fatal ? rd_kafka_fatal_error(p->client.kafka, NULL, 0) : error,
-                  false);
-    return !is_fatal;
+    /* NOLINTNEXTLINE(performance-no-int-to-ptr): the line's number is all that a delivery report needs */
+    const rd_kafka_message_t message = {._private = (void *)(intptr_t)p->lines_count,
+                                        .key = pointer_of(record.key),
+                                        .key_len = size_of(record.key),
+                                        .payload = pointer_of(record.value),
+                                        .len = size_of(record.value)};
+    if (record.headers.len >= 0)
+        enqueue_with_headers(p, &message, record.headers);
+    else
+        p->pending[p->pending_count++] = message;
+    return true;
 }
 
 /* Sends the complete lines of the input. False: the command stops. */
@@ -252,7 +282,10 @@ static bool send_lines(struct produce_tool *p, bool is_at_end) {
         if (is_sync && p->failed_count > 0)
             return false;
     }
-    return !is_at_end;
+
+    /* After a fatal error, the producer refuses all records. */
+    enqueue_pending(p);
+    return !is_at_end && !rd_kafka_fatal_error(p->client.kafka, NULL, 0);
 }
 
 /* Until the input ends, a line cannot be parsed, or a signal comes. */
@@ -300,9 +333,15 @@ int produce_tool_run(char **words) {
 
     send_input(&p);
     flush(&p);
+
+    char reason[SIDE_REASON_BYTES];
+    if (rd_kafka_fatal_error(p.client.kafka, reason, sizeof reason)) {
+        report_error("the producer has stopped after line %" PRId64 ": %s. Send the rest of the input again",
+                     p.lines_count, reason);
+        p.client.tool.has_failed = true;
+    }
     if (p.failed_count > 0)
-        report_error("%" PRId64 " of the %" PRId64 " lines that were read have failed", p.failed_count,
-                     p.lines_count);
+        report_error("lines that have failed: %" PRId64 " of %" PRId64, p.failed_count, p.lines_count);
     if (p.failed_count > 0 && p.client.tool.side.refuses_login)
         side_report_failure(&p.client.tool.side);
 

@@ -206,7 +206,7 @@ static void on_error(rd_kafka_t *kafka, int error, const char *reason, void *opa
     side_take_error(side, (rd_kafka_resp_err_t)error, reason);
 
     if (error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
-        report_note("no broker is reachable; trying to connect again");
+        report_note("all connections to the brokers have ended; connecting again");
 }
 
 void record_client_init(struct record_client *c, char **words, rd_kafka_type_t type) {
