@@ -69,7 +69,8 @@ static rd_kafka_resp_err_t find_starts(struct consume_tool *c, rd_kafka_topic_pa
         c->committed->elems[i].err = RD_KAFKA_RESP_ERR_NO_ERROR;
 
     rd_kafka_resp_err_t error = rd_kafka_committed(kafka, c->committed, side_call_ms(&c->client.tool.side));
-    if (error || (error = first_error(c->committed)))
+    error = error ? error : first_error(c->committed);
+    if (error)
         return error;
 
     rd_kafka_topic_partition_list_t *missing = rd_kafka_topic_partition_list_new(0);

@@ -24,7 +24,11 @@ pytestmark = pytest.mark.needs("kafka")
 CLASSES = {"produce": "ConsoleProducer", "consume": "consumer.ConsoleConsumer"}
 OURS, THEIRS = "qq-", "zz-"
 SETTINGS = {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
-SERVERS = {"embedded": {"kind": "embedded", **SETTINGS}, "bridge": {"kind": "cluster", **SETTINGS}, "kafka": {"kind": "kafka"}}
+SERVERS = {
+    "embedded": {"kind": "embedded", **SETTINGS},
+    "bridge": {"kind": "cluster", "ACCEPT_COMPACT": "true", **SETTINGS},
+    "kafka": {"kind": "kafka"},
+}
 TEXT = pathlib.Path(__file__).with_name("record_commands.txt").read_text()
 LINES = re.findall(r"^(\d) (.+?)(?: < ??(.*?))??(?: => (.+))?$", TEXT, re.M)
 
