@@ -9,6 +9,9 @@
 
 #define OTHER_FILES_COUNT 32 /* open files that are not segments */
 
+/* After `verify DIR`, a plain `repair` would work on the configured directory instead. */
+#define NAME_THE_DIRECTORY "Give `repair` that directory in --data-dir, or for a backup a copy of it"
+
 /* Raise the limit on open files. Returns how many segments may be open. */
 static int32_t allow_open_segments(void) {
     struct rlimit limit;
@@ -97,7 +100,10 @@ static int run(const struct config *config, const struct invocation *call) {
     const enum status st = target ? store_backup(&work, target) : store_verify(&work);
     progress_clear(&line);
     if (st)
-        return commands_fail(EXIT_FAILURE, "%s", work.error.text);
+        return commands_fail(EXIT_FAILURE, "%s%s", work.error.text,
+                             !target && call->operand && strstr(work.error.text, STORE_REPAIR_COMMAND)
+                                 ? ". " NAME_THE_DIRECTORY
+                                 : "");
 
     if (work.damaged_count == 0)
         inspection_print_totals(&work, target ? "Backup complete in" : "No damage found in",
@@ -113,9 +119,9 @@ static int run(const struct config *config, const struct invocation *call) {
     if (!target && call->operand)
         return commands_fail(EXIT_FAILURE,
                              "%s has %" PRId64
-                             " damaged file%s. For a backup, use another one, or run `" STORE_REPAIR_COMMAND
-                             " --data-dir=COPY` on a copy. For a broker's directory, keep a new backup, stop "
-                             "the broker, and run `" STORE_REPAIR_COMMAND "`",
+                             " damaged file%s. For a backup, use another one. For a broker's "
+                             "directory, keep a new backup, stop the broker, and run `" STORE_REPAIR_COMMAND
+                             "`. " NAME_THE_DIRECTORY,
                              work.data_dir, work.damaged_count, plural(work.damaged_count));
     return commands_fail(target ? EXIT_CORRUPTION : EXIT_FAILURE,
                          "keep a new backup, stop the server, and run `" STORE_REPAIR_COMMAND

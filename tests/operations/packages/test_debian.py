@@ -62,7 +62,8 @@ def steps_before(document, heading):
             script.append(f"cat > {re.findall(r'`([^`]+)`', before)[-1]} << 'END'\n{content}END")
         else:
             serve = "{} &> log & until grep -qs 'listening for Kafka' log; do kill -0 $!; sleep 0.1; done; rm log"
-            script += [serve.format(line) if SERVES.fullmatch(line) else line for line in commands_of(content)]
+            on_the_host = [line for line in commands_of(content) if not line.startswith(("docker ", "kubectl "))]
+            script += [serve.format(line) if SERVES.fullmatch(line) else line for line in on_the_host]
     return "\n".join(script), re.escape(shown).replace(re.escape("..."), ".*")
 
 

@@ -84,6 +84,7 @@ def test_the_advice_for_a_corrupt_catalog_names_the_directory_to_repair(data, ba
     overwrite(backup / "catalog.db", 0, bytes(512))
     code, out, errors = run(data, "restore", backup)
     assert code == 1 and "the catalog can't be used" in out and "repair --data-dir=COPY" in errors
+    assert "that directory in --data-dir" in run(data, "verify", backup)[2]
 
 
 def test_each_file_that_the_design_lists_is_replaced(data, backup):
