@@ -18,6 +18,7 @@
 #define BAR_COLUMNS      20
 
 static uint64_t printed[PRINTED_SLOTS];
+static bool omits_options;
 
 /* Under the lock of stderr. */
 static bool shows_status;
@@ -44,11 +45,26 @@ void report_hide_controls(char *line) {
             *c = '?';
 }
 
+void report_omit_options(void) {
+    omits_options = true;
+}
+
+static void cut_before_option(char *line) {
+    for (char *at = strstr(line, " --"); at && at > line; at--) {
+        if (at[0] == ' ' && (at[-1] == '.' || at[-1] == ';')) {
+            at[-1] = '\0';
+            return;
+        }
+    }
+}
+
 __attribute__((format(printf, 2, 0))) static void print_once(const char *kind, const char *format,
                                                              va_list args) {
     char line[LINE_BYTES];
     vsnprintf(line, sizeof line, format, args);
     report_hide_controls(line);
+    if (omits_options)
+        cut_before_option(line);
 
     const uint64_t hash = XXH3_64bits(line, strlen(line));
     if (printed[hash % PRINTED_SLOTS] == hash)

@@ -18,6 +18,12 @@ void report_error(const char *format, ...) REPORT_FORMAT;
 /* Prints an error and ends the process with 1. That is as safe as a kill, which a run survives anywhere. */
 void report_fatal(const char *format, ...) REPORT_FORMAT __attribute__((noreturn));
 
+/*
+ * From now on, a line ends before its first sentence or clause that names an option, unless it begins with that
+ * one. This is for a command that runs the import, but lacks its options.
+ */
+void report_omit_options(void);
+
 /* Replaces each control character by '?'. */
 void report_hide_controls(char *line);
 

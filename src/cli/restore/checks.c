@@ -2,6 +2,7 @@
  * What would let the restore fail after the deletion. Kafka has no request that tests a permission, so the
  * checks send requests that only validate, or that a broker must refuse after it has authorized them.
  */
+#include <stdlib.h>
 #include <sys/statvfs.h>
 
 #include "base/mem.h"
@@ -14,6 +15,7 @@
 #define STATE_BYTES     ((int64_t)8 << 20) /* of the state file with its write-ahead log, without gaps */
 #define STATE_GAP_BYTES 100
 #define PROBE_BYTES_MAX ((int64_t)16 << 20)
+#define HEADERS_BYTES   4096 /* of a request and its batch */
 
 #define REFUSE(...) (report_error(__VA_ARGS__), false)
 
@@ -32,6 +34,32 @@ static bool validate(struct restore_plan *p, enum topic_action action, rd_kafka_
                       p->name);
     return !item.error || item.error == harmless ||
            REFUSE("the broker does not accept the topic of the backup: %s", item.reason);
+}
+
+/* For a name that exists, a broker reports only that. A user may lack the permission for the other name. */
+static bool check_partitions(struct restore_plan *p) {
+    struct topic_errand item = {.name = TOOL_TEXT(&p->tool, "%.200s-restore-check", p->name),
+                                .partitions_count = p->backup.topic.parts_count};
+    topic_errands_run(
+        &p->job.target, &p->tool.arena,
+        &(struct topic_errands){.action = TOPIC_CREATE, .only_validates = true, .items = &item, .count = 1});
+
+    return item.error != RD_KAFKA_RESP_ERR_INVALID_PARTITIONS ||
+           REFUSE("the broker does not accept the topic of the backup: %s", item.reason);
+}
+
+/* Compression is not counted on, because its result is unknown before the copy. */
+static bool check_size(const struct restore_plan *p, const char *key, const char *settings) {
+    int64_t bytes = 0;
+    for (const struct part_tally *t = p->tallies; t < p->tallies + p->backup.topic.parts_count; t++) {
+        const int64_t batch_bytes = t->size_bytes < IMPORT_BATCH_BYTES ? t->size_bytes : IMPORT_BATCH_BYTES;
+        bytes = offset_max(bytes, offset_max(batch_bytes, t->record_bytes_max) + HEADERS_BYTES);
+    }
+
+    const struct str limit = setting_value(p->limits, str_of(key));
+    return limit.len < 0 || bytes <= strtoll(limit.ptr, NULL, 10) ||
+           REFUSE("a batch of the backup can have %" PRId64 " bytes, but the broker's %s is %s. Raise %s",
+                  bytes, key, limit.ptr, settings);
 }
 
 static rd_kafka_resp_err_t send_oversized(struct restore_plan *p, size_t size_bytes) {
@@ -154,6 +182,11 @@ bool plan_check(struct restore_plan *p) {
     bool is_possible = check_room(p);
     is_possible &= validate(p, TOPIC_CREATE, RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS);
     is_possible &= validate(p, TOPIC_ALTER, RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART);
+    is_possible &= check_partitions(p);
+    is_possible &= check_size(p, KEY_REQUEST_BYTES, "IGGY_KAFKA_MAX_FRAME_SIZE");
+    is_possible &= check_size(p, KEY_BATCH_BYTES,
+                              "IGGY_KAFKA_MEMORY_BUDGET to four times that batch, and on a gateway also "
+                              "IGGY_KAFKA_IGGY_MAX_MESSAGE_SIZE");
     is_possible &= check_members(p, p->broker.groups);
 
     const struct group_names saved = p->backup.groups;

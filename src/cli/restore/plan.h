@@ -10,6 +10,9 @@
 
 #define UNCHANGED ". Nothing was changed"
 
+#define KEY_REQUEST_BYTES "socket.request.max.bytes"
+#define KEY_BATCH_BYTES   "max.decompressed.message.bytes"
+
 /* The topic on one side. */
 struct topic_view {
     struct import_side *side;
@@ -22,8 +25,9 @@ struct topic_view {
 /* The records of one partition of the backup. Their number is also the next offset on the broker. */
 struct part_tally {
     int64_t records_count, size_bytes; /* the size without compression */
-    int64_t next;                      /* in the backup, after the last record */
-    struct moved_offset *offsets;      /* the committed ones, in ascending order */
+    int64_t record_bytes_max;
+    int64_t next;                 /* in the backup, after the last record */
+    struct moved_offset *offsets; /* the committed ones, in ascending order */
     int32_t offsets_count, passed_count;
 };
 
@@ -40,6 +44,7 @@ struct restore_plan {
 
     struct setting_list own;       /* that the topic gets */
     struct setting_list retention; /* the effective policy and limits after the restore, as far as known */
+    struct setting_list limits;    /* of the broker for a batch, which no topic can lift; as far as known */
 
     struct part_tally *tallies; /* one for each partition of the backup */
     int64_t records_count, gaps_count, expired_count, timeless_count;

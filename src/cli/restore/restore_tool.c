@@ -133,6 +133,7 @@ static int execute(struct restore_plan *p) {
     /* These clients have the metadata of the deleted topic. */
     for (enum side_role role = 0; role < SIDE_ROLES; role++)
         side_drop(&p->job.target, role);
+    report_omit_options();
     is_restored = is_restored && job_run(&p->job) == EXIT_SUCCESS;
 
     if (!is_restored) {

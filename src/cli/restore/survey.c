@@ -105,6 +105,7 @@ int64_t plan_broker_end(struct restore_plan *p) {
 /* The present topic shows those defaults that it follows, also to a user who may not describe the broker. */
 static void settle_settings(struct restore_plan *p) {
     static const char *const keys[] = {TOPIC_KEY_POLICY, "retention.ms", "retention.bytes"};
+    static const char *const limits[] = {KEY_REQUEST_BYTES, KEY_BATCH_BYTES};
     struct arena *a = &p->tool.arena;
     const struct import_topic *now = &p->broker.topic;
 
@@ -129,6 +130,13 @@ static void settle_settings(struct restore_plan *p) {
         if (value.len < 0 && of_broker)
             value = needed_text(a, of_broker);
         p->retention = settings_with(a, p->retention, (struct backend_setting){key, value});
+    }
+
+    for (size_t i = 0; broker && i < COUNT_OF(limits); i++) {
+        const char *value = broker_setting(broker, limits[i]);
+        if (value)
+            p->limits = settings_with(a, p->limits,
+                                      (struct backend_setting){str_of(limits[i]), needed_text(a, value)});
     }
     admin_call_release(&call);
 }
@@ -187,6 +195,7 @@ static void count_record(const struct read_event *record) {
     t->next = offset + 1;
     t->records_count++;
     t->size_bytes += record_stored_bytes(record->shape, storage == STORAGE_IGGY ? storage : STORAGE_LOG);
+    t->record_bytes_max = offset_max(t->record_bytes_max, record_stored_bytes_max(record->shape, storage));
 
     /* Iggy counts the age from the time of the copy. */
     const bool is_timeless =

@@ -4,6 +4,7 @@ import contextlib
 import os
 import re
 import signal
+import struct
 import subprocess
 import time
 from pathlib import Path
@@ -26,12 +27,14 @@ from tests.support.permissions import PASSWORD, Root
 from tests.support.preload import compile_library
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, environment
 from tests.support.wait import wait_until
+from tests.support.wire import ident
 
 TOPIC, NEIGHBOUR, GROUP = "orders.eu", "orders-eu", "billing"
 SETTINGS = {"RETENTION_MS": "7d", "AUTO_CREATE_TOPICS": "false", "GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
 LISTENERS = "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"
 OWN = {"message.timestamp.type": "LogAppendTime", "segment.ms": "86400000"}  # the import puts the first aside
 PRODUCE, FETCH, COMMIT, CREATE, DELETE, COPY = 0, 1, 8, 19, 20, -1
+IGGY_CREATE_PARTITIONS = 136
 later = pytest.mark.release("upgrades")
 
 
@@ -339,6 +342,36 @@ def test_a_full_tmpdir_is_refused_and_a_read_only_backup_is_not(tmp_path):
         assert_restored(site)
 
 
+@pytest.mark.parametrize(
+    ("kind", "setting", "records"),
+    [
+        pytest.param("embedded", "MAX_FRAME_SIZE", 1, id="record"),
+        pytest.param("embedded", "MAX_FRAME_SIZE", 100, id="batch", marks=later),
+        pytest.param("0.12", "IGGY_MAX_MESSAGE_SIZE", 1, id="gateway", marks=later),
+    ],
+)
+def test_records_above_a_limit_of_the_broker_are_found_before_the_deletion(tmp_path, kind, setting, records):
+    with started(tmp_path / "old") as old:
+        fill(old.side, TOPIC, noise(records, 400_000 // records))
+        old.back_up()
+
+    with started(tmp_path / "new", kind, **{setting: "256KiB"}) as site:
+        site.backup = old.backup
+        fill(site.side, TOPIC, numbered(3))
+        assert re.search(f"is 262144. Raise .*IGGY_KAFKA_{setting}", site.refusal("--timeout=5000"))
+
+
+def test_more_partitions_than_a_kafka_client_can_create_are_found_before_the_deletion(tmp_path):
+    with started(tmp_path, iggy=True) as site:
+        site.side.create(TOPIC, 1)
+        Root(site.broker.iggy_address).client.call(IGGY_CREATE_PARTITIONS, ident("kafka") + ident(TOPIC) + struct.pack("<I", 1000))
+        site.back_up()
+
+        output = site.run("--execute", code=1)
+        assert site.side.topics().get(TOPIC) == 1001
+        assert "does not accept the topic" in output and "Nothing was changed" in output
+
+
 def test_active_members_of_the_topics_groups_prevent_the_restore(site):
     conn = Conn(site.bootstrap)
     join_classic(conn, "uncommitted", TOPIC)
@@ -426,8 +459,8 @@ def test_the_private_broker_has_one_loopback_port_and_no_known_password(tmp_path
         site.finish(process, 0)
 
 
-# The first request of CREATE and PRODUCE, and the first of COMMIT, are checks.
-STEPS = {"copy": (COPY, 1), "plan": (FETCH, 1), "deleted": (DELETE, 1), "created": (CREATE, 2)}
+# The first two requests of CREATE, and the first of PRODUCE and COMMIT, are checks.
+STEPS = {"copy": (COPY, 1), "plan": (FETCH, 1), "deleted": (DELETE, 1), "created": (CREATE, 3)}
 STEPS |= {"records": (PRODUCE, 3), "commit": (COMMIT, 2)}
 
 
@@ -460,6 +493,19 @@ def test_a_topic_that_a_client_creates_after_the_deletion_is_replaced_too(site, 
 
     os.kill(client, signal.SIGCONT)
     site.finish(process, 0)
+    assert_restored(site)
+
+
+def test_a_producer_during_the_copy_fails_the_restore_without_advice_for_the_import(site, stop_at):
+    process, client = site.stopped_at(stop_at, *STEPS["created"])
+    wait_until(lambda: site.side.read(TOPIC) == [[], []] if TOPIC in site.side.topics() else False, "the new topic")
+    samples.write(site.side, TOPIC, numbered(1))
+
+    os.kill(client, signal.SIGCONT)
+    errors = site.finish(process, 1).partition("Restoring")[2]
+    assert "has records in it" in errors and "is not completely restored" in errors and " --" not in errors, errors
+
+    site.run("--execute")
     assert_restored(site)
 
 
@@ -515,7 +561,11 @@ def test_ctrl_c_leaves_the_topics_own_settings_and_says_what_to_do(tmp_path, sto
 def test_the_next_run_deletes_the_copy_of_one_whose_processes_were_all_killed(site, stop_at):
     process, _ = site.stopped_at(stop_at, FETCH, 1)
     (directory,) = site.scratch.iterdir()
-    (site.scratch / "foreign").mkdir()
+    foreign, link = site.scratch / "foreign", directory.with_name(directory.name[:-16] + "0" * 16)
+    foreign.mkdir()
+    (foreign / "file").touch()
+    link.symlink_to(foreign)
+    (directory / "link").symlink_to(foreign)
 
     # The copy of a running command stays.
     assert site.start().wait(PATIENCE_S) == 0 and (directory / "copy").exists()
@@ -530,4 +580,4 @@ def test_the_next_run_deletes_the_copy_of_one_whose_processes_were_all_killed(si
     assert directory.exists()
 
     assert site.start().wait(PATIENCE_S) == 0
-    assert [path.name for path in site.scratch.iterdir()] == ["foreign"]
+    assert set(site.scratch.iterdir()) == {foreign, link} and (foreign / "file").exists()
