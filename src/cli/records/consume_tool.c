@@ -156,7 +156,7 @@ static void add_topic(struct consume_tool *c, const char *name, int32_t partitio
 static bool look_for_topic(struct consume_tool *c, rd_kafka_t *kafka) {
     rd_kafka_topic_t *handle = handle_of(c, kafka, c->topic);
     int32_t partitions_count = 0;
-    const rd_kafka_resp_err_t error = record_topic_look_up(kafka, handle, &partitions_count);
+    const rd_kafka_resp_err_t error = record_topic_look_up(&c->client, kafka, handle, &partitions_count);
 
     if (!error && partitions_count > 0)
         add_topic(c, c->topic, partitions_count);
@@ -225,10 +225,8 @@ static void take_error(struct consume_tool *c, const rd_kafka_message_t *message
     }
 
     fail(c);
-    report_error(
-        "reading stops at an error of the %s %s: %s. Check the options, the user's permissions and the "
-        "broker's log",
-        kind, name, reason);
+    report_error("reading stops at an error of the %s %s: %s. %s", kind, name, reason,
+                 record_client_advice(&c->client, message->err, "Check the options and the broker's log"));
 }
 
 static bool wants_records(const struct consume_tool *c) {
@@ -319,7 +317,8 @@ static void consume(struct consume_tool *c) {
 
         membership_commit_if_due(c, now_ms);
         if (c->topics_count == 0 && now_ms - active_ms >= SILENT_MS)
-            report_note("waiting for %s%s", c->topic ? "the topic " : "a topic that matches --include",
+            report_note("waiting for %s%s",
+                        c->topic ? "the topic " : "a topic that matches --include and that the user may see",
                         c->topic ? c->topic : "");
         if (now_ms - looked_ms >= (c->topics_count == 0 ? FIRST_LOOK_MS : LOOK_MS) && wants_records(c)) {
             look(c);

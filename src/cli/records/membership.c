@@ -22,6 +22,17 @@ static rd_kafka_resp_err_t first_error(const rd_kafka_topic_partition_list_t *li
     return RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
+/* NULL: no result within --timeout. */
+static rd_kafka_event_t *wait_for_commit(const struct consume_tool *c, rd_kafka_queue_t *queue) {
+    const int64_t deadline_ms = clock_ms() + c->client.tool.side.timeout_ms;
+    rd_kafka_event_t *result;
+
+    while (!(result = rd_kafka_queue_poll(queue, RECORD_POLL_MS)) && clock_ms() < deadline_ms)
+        if (record_stop_is_overdue)
+            report_note("waiting for the broker to confirm the commit; a second signal does not wait");
+    return result;
+}
+
 static rd_kafka_resp_err_t commit(struct consume_tool *c) {
     printer_flush(&c->printer);
     if (!has_news(c))
@@ -31,7 +42,7 @@ static rd_kafka_resp_err_t commit(struct consume_tool *c) {
     rd_kafka_queue_t *queue = rd_kafka_queue_new(c->client.kafka);
     rd_kafka_resp_err_t error =
         rd_kafka_commit_queue(c->client.kafka, c->printer.positions, queue, NULL, NULL);
-    rd_kafka_event_t *result = error ? NULL : rd_kafka_queue_poll(queue, (int)c->client.tool.side.timeout_ms);
+    rd_kafka_event_t *result = error ? NULL : wait_for_commit(c, queue);
     if (!error)
         error = result ? rd_kafka_event_error(result) : RD_KAFKA_RESP_ERR__TIMED_OUT;
     if (!error)
@@ -108,9 +119,8 @@ static void take_positions(struct consume_tool *c, rd_kafka_topic_partition_list
 
     c->printer.positions = rd_kafka_topic_partition_list_copy(error ? c->committed : assigned);
     if (error) {
-        report_error("the offsets of the group %s cannot be read: %s. Check the user's permissions, and the "
-                     "broker's log",
-                     c->group, rd_kafka_err2str(error));
+        report_error("the offsets of the group %s cannot be read: %s. %s", c->group, rd_kafka_err2str(error),
+                     record_client_advice(&c->client, error, "Check the broker's log"));
         c->printer.has_stopped = c->client.tool.has_failed = true;
     }
 }

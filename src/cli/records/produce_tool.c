@@ -19,7 +19,8 @@
 #define IN_FLIGHT_MAX   5
 #define SILENT_MS       2000 /* of the wait for the topic, before a note */
 #define TOPIC_PAUSE_US  20000
-#define NAMED_LINES_MAX 10 /* further lines that fail are only counted */
+#define STICKY_LINES    1000 /* of those without a key, that go to one partition */
+#define NAMED_LINES_MAX 10   /* further lines that fail are only counted */
 
 struct produce_tool {
     struct record_client client; /* first: it is the opaque of the callbacks */
@@ -27,6 +28,9 @@ struct produce_tool {
     struct line_form form;
     rd_kafka_topic_t *topic; /* from the first record */
     int64_t lines_count, failed_count;
+
+    /* For choose_partition. The library calls it from its own thread only with the topic's exclusive lock. */
+    int32_t sticky_partition, sticky_left_count;
 
     /* Records without headers, which borrow from the input. One call for many saves locks and clock reads. */
     rd_kafka_message_t pending[PENDING_MAX];
@@ -101,15 +105,36 @@ static int64_t conf_number(const struct record_client *c, const char *key) {
     return (int64_t)strtod(text, NULL);
 }
 
+/*
+ * As with Java's client, a short input without keys goes to one partition, and so keeps its order. The
+ * library's own sticky choice scatters the records until its threads have taken over the partitions.
+ */
+static int32_t choose_partition(const rd_kafka_topic_t *topic, const void *key, size_t key_len,
+                                int32_t partitions_count, void *opaque, void *line) {
+    struct produce_tool *p = opaque;
+    if (key)
+        return rd_kafka_msg_partitioner_murmur2(topic, key, key_len, partitions_count, opaque, line);
+
+    if (p->sticky_left_count == 0 || p->sticky_partition >= partitions_count) {
+        p->sticky_partition = rd_kafka_msg_partitioner_random(topic, NULL, 0, partitions_count, opaque, line);
+        p->sticky_left_count = STICKY_LINES;
+    }
+    p->sticky_left_count--;
+    return p->sticky_partition;
+}
+
 static void configure(struct produce_tool *p) {
     struct record_client *c = &p->client;
-    record_client_set(c, "partitioner", "murmur2_random");
-
-    /* As with Java's client, a short input without keys goes to one partition, and so keeps its order. */
-    record_client_set(c, "sticky.partitioning.linger.ms", "100");
     set_number(c, "batch.size", record_client_number(c, "batch.size", BATCH_BYTES), INT32_MAX);
     if (!record_client_given(c, "delivery.timeout.ms"))
         set_number(c, "message.timeout.ms", DELIVERY_MS + conf_number(c, "linger.ms"), INT32_MAX);
+
+    /* This conf exists because message.timeout.ms is set. */
+    rd_kafka_topic_conf_t *topic_conf = rd_kafka_conf_get_default_topic_conf(c->conf);
+    assert(topic_conf);
+    rd_kafka_topic_conf_set_opaque(topic_conf, p);
+    rd_kafka_topic_conf_set_partitioner_cb(topic_conf, choose_partition);
+    record_client_set(c, "sticky.partitioning.linger.ms", "0");
 
     if (!record_client_given(c, "max.request.size"))
         set_number(c, "message.max.bytes", REQUEST_BYTES, INT32_MAX);
@@ -137,20 +162,26 @@ static void fail_line(struct produce_tool *p, int64_t number, rd_kafka_resp_err_
     if (p->failed_count++ >= NAMED_LINES_MAX)
         return;
 
-    const bool is_fatal = error == RD_KAFKA_RESP_ERR__FATAL;
-    const char *reason = rd_kafka_err2str(is_fatal ? rd_kafka_fatal_error(p->client.kafka, NULL, 0) : error);
+    /* A fatal error purges the records that wait, and is the cause of their failure. */
+    const rd_kafka_resp_err_t fatal = rd_kafka_fatal_error(p->client.kafka, NULL, 0);
+    if (fatal && (error == RD_KAFKA_RESP_ERR__FATAL || error == RD_KAFKA_RESP_ERR__PURGE_QUEUE ||
+                  error == RD_KAFKA_RESP_ERR__PURGE_INFLIGHT))
+        error = fatal;
+
+    const char *reason = rd_kafka_err2str(error);
     if (may_be_stored)
         report_error("line %" PRId64
                      " may not be stored: %s. Read the end of the topic before you send it again",
                      number, reason);
     else
-        report_error("line %" PRId64 " is not stored: %s. %s", number, reason,
-                     error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE
-                         ? "Check the property max.request.size, and that the record and --batch-size fit "
-                           "into the topic's max.message.bytes"
-                     : error == RD_KAFKA_RESP_ERR_INVALID_RECORD
-                         ? "A compacted topic needs a key in each record"
-                         : "Check the broker's log, and send it again");
+        report_error(
+            "line %" PRId64 " is not stored: %s. %s", number, reason,
+            error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE
+                ? "Check the property max.request.size, and that the record and --batch-size fit "
+                  "into the topic's max.message.bytes"
+            : error == RD_KAFKA_RESP_ERR_INVALID_RECORD
+                ? "A compacted topic needs a key in each record"
+                : record_client_advice(&p->client, error, "Check the broker's log, and send it again"));
 }
 
 static void on_delivery(rd_kafka_t *kafka, const rd_kafka_message_t *message, void *opaque) {
@@ -171,7 +202,8 @@ static void open_topic(struct produce_tool *p) {
         tool_refuse(&c->tool, "the name in --topic is too long");
 
     int32_t partitions_count = 0;
-    for (rd_kafka_resp_err_t error; (error = record_topic_look_up(c->kafka, p->topic, &partitions_count));) {
+    for (rd_kafka_resp_err_t error;
+         (error = record_topic_look_up(c, c->kafka, p->topic, &partitions_count));) {
         if (clock_ms() - begin_ms >= c->tool.side.timeout_ms || record_stop_is_overdue)
             report_fatal("nothing is sent, because the topic %s is not available: %s. If it does not exist, "
                          "create it with iggy-gateway-kafka topics --create",
@@ -336,7 +368,8 @@ int produce_tool_run(char **words) {
 
     char reason[SIDE_REASON_BYTES];
     if (rd_kafka_fatal_error(p.client.kafka, reason, sizeof reason)) {
-        report_error("the producer has stopped after line %" PRId64 ": %s. Send the rest of the input again",
+        report_error("the producer has stopped after line %" PRId64
+                     ": %s. Fix the cause, and send the rest of the input",
                      p.lines_count, reason);
         p.client.tool.has_failed = true;
     }

@@ -262,8 +262,22 @@ void record_client_start(struct record_client *c) {
     (void)signal(SIGPIPE, SIG_IGN);
 }
 
-rd_kafka_resp_err_t record_topic_look_up(rd_kafka_t *kafka, rd_kafka_topic_t *topic,
-                                         int32_t *partitions_count_out) {
+const char *record_client_advice(const struct record_client *c, rd_kafka_resp_err_t error,
+                                 const char *other) {
+    if (error == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED)
+        return "The user needs the permission Read on the group";
+
+    /* A broker refuses a producer ID with the cluster's error if the user may write to no topic. */
+    if (error != RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED &&
+        error != RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED)
+        return other;
+    return c->type == RD_KAFKA_PRODUCER
+               ? "The user needs the permission Write on the topic, and Create if it does not exist"
+               : "The user needs the permission Read on the topic, and Create if it does not exist";
+}
+
+rd_kafka_resp_err_t record_topic_look_up(const struct record_client *c, rd_kafka_t *kafka,
+                                         rd_kafka_topic_t *topic, int32_t *partitions_count_out) {
     const rd_kafka_metadata_t *metadata = NULL;
     rd_kafka_resp_err_t error = rd_kafka_metadata(kafka, 0, topic, &metadata, LOOK_UP_MS);
     if (error)
@@ -271,8 +285,8 @@ rd_kafka_resp_err_t record_topic_look_up(rd_kafka_t *kafka, rd_kafka_topic_t *to
 
     error = metadata->topic_cnt == 1 ? metadata->topics[0].err : RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
     if (side_error_is_final(error))
-        report_fatal("the topic %s cannot be used: %s. Check its name, and the user's permissions",
-                     rd_kafka_topic_name(topic), rd_kafka_err2str(error));
+        report_fatal("the topic %s cannot be used: %s. %s", rd_kafka_topic_name(topic),
+                     rd_kafka_err2str(error), record_client_advice(c, error, "Check its name"));
 
     if (!error)
         *partitions_count_out = metadata->topics[0].partition_cnt;

@@ -42,12 +42,15 @@ void record_client_set(struct record_client *c, const char *key, const char *val
 /* Waits for the broker, creates the client, and starts to catch signals. */
 void record_client_start(struct record_client *c);
 
+/* A sentence that names the permission whose lack causes this error, or `other` for another kind of error. */
+const char *record_client_advice(const struct record_client *c, rd_kafka_resp_err_t error, const char *other);
+
 /*
  * Asks for one topic, which the broker may create. Returns the error of the request or of the topic, and ends
  * the process if no repetition can help. Sets *partitions_count_out on success.
  */
-rd_kafka_resp_err_t record_topic_look_up(rd_kafka_t *kafka, rd_kafka_topic_t *topic,
-                                         int32_t *partitions_count_out);
+rd_kafka_resp_err_t record_topic_look_up(const struct record_client *c, rd_kafka_t *kafka,
+                                         rd_kafka_topic_t *topic, int32_t *partitions_count_out);
 
 /* The exit code: 1 after a failure, 128 plus the number of a signal, or 0. */
 int record_client_exit_code(const struct record_client *c);

@@ -10,6 +10,7 @@ import termios
 
 import pytest
 
+from tests.operations.migration.secured import login, secured_server
 from tests.support.authority import Authority, files_of
 from tests.support.builds import binary
 from tests.support.deployment import deployment
@@ -118,6 +119,19 @@ def test_a_full_queue_keeps_every_line_and_their_order(topic, acks):
     assert topic.values() == values
 
 
+def test_a_thousand_lines_without_keys_share_a_partition(server, stack):
+    """Each part is stored before the next one is sent, so the order does not depend on the input's speed."""
+    topic, values = Topic(server, stack, 6), [b"%d" % number for number in range(1000)]
+    producer = topic.start("produce --timeout 100")
+    for end in range(250, 1001, 250):
+        producer.stdin.write(b"\n".join(values[end - 250 : end]) + b"\n")
+        wait_until(lambda end=end: len(topic.values()) == end)
+    assert [len(partition) for partition in topic.side.read(topic.name) if partition] == [1000] and topic.values() == values
+
+    ends(producer, text=b"more\n" * 20_000)
+    assert sum(map(bool, topic.side.read(topic.name))) > 1
+
+
 def test_a_line_that_is_too_large_is_named_and_the_others_are_stored(topic):
     errors = topic.run("produce", text=b"a\n" + b"x" * 3_000_000 + b"\nb\n", code=1)[1]
     assert "line 2 is not stored" in errors and "max.request.size" in errors and "failed: 1 of 3" in errors
@@ -137,6 +151,12 @@ def test_a_refused_line_is_reported_while_the_input_is_open(server, stack):
 def test_without_its_broker_or_its_topic_the_producer_fails(deploy, stack):
     topic = Topic(deploy("embedded", AUTO_CREATE_TOPICS="false"), stack)
     assert "topics --create" in topic.run("produce --topic missing --max-block-ms 1500", text=b"a\n", code=1)[1]
+
+    waiting = topic.start("produce --topic late")
+    waiting.stdin.write(b"a\n")
+    assert any(b"note: waiting for the topic" in line and b"topics --create" in line for line in waiting.stderr)
+    topic.side.create("late")
+    ends(waiting)
 
     producer = topic.start("produce --command-property delivery.timeout.ms=3000")
     producer.stdin.write(b"stored\n")
@@ -191,6 +211,7 @@ def test_a_commit_that_fails_fails_the_command(deploy, stack):
 
     topic.server.pause()
     consumer.terminate()
+    assert b"waiting for the broker to confirm the commit" in consumer.stderr.readline()
     assert b"are not committed" in consumer.stderr.readline()
     topic.server.resume()
     ends(consumer, 1)
@@ -229,7 +250,7 @@ def test_a_group_gets_offsets_for_partitions_without_a_printed_record(server, st
 
 def test_a_topic_that_appears_later_is_read_from_its_first_record(topic):
     consumer = topic.start("consume --include @-.* --max-messages 1")
-    assert b"waiting for a topic that matches" in consumer.stderr.readline()
+    assert b"waiting for a topic that matches --include and that the user may see" in consumer.stderr.readline()
 
     topic.name += "-late"
     topic.write([b"first"])
@@ -266,6 +287,40 @@ def test_tls_and_sasl_come_from_the_file_and_the_command_line(deploy, topic, tmp
     assert topic.run("consume --from-beginning --max-messages 1", *options)[0] == b"tea\n"
 
 
+@pytest.mark.parametrize("kind", ["embedded", "0.11"])
+def test_a_refusal_names_the_missing_permission(topic, tmp_path, kind):
+    """The user mover only writes the topic, app only reads it, and guest has no permission."""
+
+    def run(user, line, code=1):
+        (tmp_path / user).write_text("".join(f"{key}={value}\n" for key, value in login(user).items()))
+        return topic.run(f"{line} --command-config {tmp_path / user}", text=b"tea\n", code=code, local=side.bootstrap)
+
+    def refused(user, line, permission):
+        errors = run(user, line)[1]
+        assert "authorization failed" in errors and f"needs the permission {permission}" in errors and "Purged" not in errors
+
+    with secured_server(kind) as side:
+        side.create(topic.name)
+        if kind == "embedded":
+            side.set_acls(f"allow mover write topic {topic.name}", f"allow app read topic {topic.name}", "deny app all group closed")
+            refused("app", "consume --group closed", "Read on the group")
+        else:
+            side.users.permit("mover", side.users.rights_on(topic.name, (0, 0, 0, 1)))
+            side.users.permit("app", side.users.rights_on(topic.name, (0, 0, 1, 0)))
+            refused("mover", "consume --group closed", "Read on the group")
+
+        for line in "produce", "produce --request-required-acks 1":
+            assert run("mover", line, 0) == (b"", "")
+            refused("app", line, "Write on the topic")
+        refused("app", "produce --sync", "Write on the topic")
+        refused("guest", "produce", "Write on the topic")
+
+        assert run("app", "consume --from-beginning --max-messages 2", 0)[0] == b"tea\n" * 2
+        for user in "mover", "guest":
+            refused(user, "consume", "Read on the topic")
+        assert [len(partition) for partition in side.read(topic.name)] == [2]
+
+
 @pytest.mark.parametrize(
     ("line", "code", "words"),
     [
@@ -283,3 +338,8 @@ def test_tls_and_sasl_come_from_the_file_and_the_command_line(deploy, topic, tmp
 def test_a_mistake_is_named(topic, line, code, words):
     output, errors = topic.run(line, code=code)
     assert output == b"" and words in errors and "secret" not in errors
+
+
+def test_the_help_has_only_the_producers_own_timeout(topic):
+    (line,) = [line for line in topic.run("produce --help")[0].splitlines() if b"--timeout" in line]
+    assert b"batch" in line
