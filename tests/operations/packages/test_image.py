@@ -129,6 +129,19 @@ def test_the_tools_are_in_the_path_with_both_names(start):
     kafka.execute("! cub kafka-ready 1 1 -b kafka:9")
 
 
+def test_kafkas_names_change_a_setting_and_an_acl(start):
+    variables = {"IGGY_KAFKA_SASL_ENABLED": "true", "IGGY_KAFKA_ROOT_PASSWORD": "one-tea"}
+    login = "security.protocol=SASL_PLAINTEXT sasl.mechanism=PLAIN sasl.username=iggy sasl.password=one-tea"
+    orders = "--bootstrap-server 127.0.0.1:9093 --command-config /tmp/client --topic orders"
+    kafka = start(environment=variables).ready()
+    kafka.execute(f"printf '%s\\n' {login} > /tmp/client; kafka-topics {orders} --create")
+
+    kafka.execute(f"{BIN}/kafka-configs.sh {orders} --alter --add-config retention.ms=3600000")
+    assert "retention.ms=3600000" in kafka.execute(f"kafka-configs {orders} --describe")
+    kafka.execute(f"{BIN}/kafka-acls.sh {orders} --add --allow-principal User:billing --operation Read")
+    assert "principal=User:billing" in kafka.execute(f"kafka-acls {orders} --list")
+
+
 def test_a_health_check_fails_with_its_request(start):
     check = start(command=[f"{BIN}/kafka-cluster.sh", "cluster-id", "-b", "kafka:9092", "--config", "/missing"])
     assert check.says("/missing").process.wait(60) != 0
