@@ -84,6 +84,10 @@ const char *acl_filter_problem(const struct acl *filter) {
     return NULL;
 }
 
+bool acl_matches_no_client(const struct acl *acl) {
+    return acl_network_of(acl->host).bits > ACL_HOST_BITS || acl_user(acl->principal).len < 0;
+}
+
 const char *acl_problem(const struct acl *acl) {
     const char *unknown = acl_filter_problem(acl);
     if (unknown)

@@ -58,6 +58,9 @@ struct acl_network acl_network_of(struct str host);
 /* The NAME of "User:NAME"; length -1: another principal. */
 struct str acl_user(struct str principal);
 
+/* Whether the principal or the host has a form that none of our clients has. Such an ACL can be stored. */
+bool acl_matches_no_client(const struct acl *acl);
+
 /* Why an ACL cannot be stored, or a filter cannot be used; NULL: no problem. Static text. */
 const char *acl_problem(const struct acl *acl);
 const char *acl_filter_problem(const struct acl *filter);

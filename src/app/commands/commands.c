@@ -144,6 +144,10 @@ static int take_arguments(char **argv, const struct command_words *words, struct
                 return commands_fail(EXIT_USAGE, "option %s %s value", command->options[own].name,
                                      takes_value ? "needs a" : "takes no");
 
+            /* The other commands have always taken the last value. */
+            if (call->options[own] && takes_value && command == &restore_command)
+                return commands_fail(EXIT_USAGE, "%s is given twice", command->options[own].name);
+
             call->options[own] = repeated_value(&command->options[own], call->options[own], value);
             if (!call->options[own])
                 return commands_fail(EXIT_FAILURE, "%s", status_text(ST_NO_MEMORY));

@@ -167,6 +167,9 @@ static void add(struct admin_tool *t, struct tool_acls wanted) {
             tool_fail(t, "%s of %s is not added: %s", acl_entry_text(t, &missing.items[i]),
                       acl_resource_text(t, &missing.items[i]),
                       tool_error_text(t, r->error_code, r->error_message));
+        else if (acl_matches_no_client(&missing.items[i]))
+            report_note("%s may match no client: a principal is User:NAME, and a host is an IP address or *",
+                        acl_entry_text(t, &missing.items[i]));
     }
 }
 

@@ -304,6 +304,9 @@ static bool send_lines(struct produce_tool *p, bool is_at_end) {
 
     for (enum line_outcome outcome; (outcome = line_input_next(&p->input, is_at_end, &line)) != LINE_NONE;) {
         p->lines_count++;
+        if (p->lines_count == 1 && outcome != LINE_TOO_LONG && str_begins_with(line, STR("\xef\xbb\xbf")))
+            report_note("the input begins with a byte order mark, which becomes part of the first record");
+
         if (outcome == LINE_TOO_LONG)
             fail_line(p, p->lines_count, RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, false);
         else if (!send_line(p, line))

@@ -116,10 +116,14 @@ void record_properties_read(struct admin_tool *t, enum admin_option option,
 
         if (at == known_count)
             refuse_key(t, option, s.key);
-        if (known[at].flag)
-            *known[at].flag = str_equal_ignoring_case(str_trimmed(s.value), STR("true"));
-        else
+        if (!known[at].flag) {
             *known[at].text = s.value;
+            continue;
+        }
+
+        *known[at].flag = str_equal_ignoring_case(str_trimmed(s.value), STR("true"));
+        if (!*known[at].flag && !str_equal_ignoring_case(str_trimmed(s.value), STR("false")))
+            report_note("%s is neither true nor false, which means false, as in Kafka's tool", known[at].key);
     }
 }
 

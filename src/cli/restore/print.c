@@ -128,11 +128,13 @@ static void warn_of_retention(struct restore_plan *p) {
              "delete "
              "its oldest records at once. To keep them, add --keep-expired.");
 
-    const bool has_limits = setting_value(p->retention, STR("retention.ms")).len >= 0 &&
-                            setting_value(p->retention, STR("retention.bytes")).len >= 0;
-    if (!has_limits && rules.deletes)
-        puts("Warning: the broker does not show its default retention to this user, so restored records may "
-             "expire at once. To keep them in any case, add --keep-expired.");
+    const bool has_age = setting_value(p->retention, STR("retention.ms")).len >= 0;
+    const bool has_size = setting_value(p->retention, STR("retention.bytes")).len >= 0;
+    if (!(has_age && has_size) && rules.deletes)
+        printf(
+            "Warning: the broker does not show its default for %s, so restored records may expire at once. "
+            "To keep them in any case, add --keep-expired.\n",
+            has_age ? "retention.bytes" : "retention.ms");
 
     /* A backup has the defaults that clients have set, but not those of the broker's own settings. */
     if (settings_rules(p->backup.topic.effective).keys_required && !rules.keys_required)
@@ -162,7 +164,7 @@ void plan_print(struct restore_plan *p) {
         puts("The topic on the broker is deleted first. Its records and commits since the backup are lost, "
              "and so are Iggy's permissions and consumer offsets for it. ACLs stay.");
     else
-        puts("The broker does not have the topic, so nothing is deleted.");
+        puts("The broker does not list the topic, so nothing is deleted.");
 
     if (loses_offsets)
         puts("Warning: a group without a restored offset continues where its auto.offset.reset says.");

@@ -33,7 +33,7 @@ static void create_run(struct user_admin *u) {
             continue;
         }
 
-        if (acl_network_of(acl.host).bits > ACL_HOST_BITS || acl_user(acl.principal).len < 0)
+        if (acl_matches_no_client(&acl))
             log_line_limited(LOG_WARN, "kafka",
                              "an ACL matches no client: it needs User:NAME, and an IP address or *",
                              LSTR("principal", acl.principal), LSTR("host", acl.host));

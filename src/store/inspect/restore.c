@@ -13,6 +13,7 @@
 #include <sys/fsuid.h>
 #include <unistd.h>
 
+#include "store/backup_list.h"
 #include "store/inspect/folder_walk.h"
 #include "store/restore_switch.h"
 #include "store/store_image.h"
@@ -126,6 +127,14 @@ static enum status check_places(struct restore_run *r) {
                             "the data directory %s is the backup, or lies inside it. Name the broker's "
                             "directory with --data-dir",
                             data_dir);
+
+    /* A broker and a restore each leave a lock file. */
+    if (r->dir_fd >= 0 && r->lock_fd < 0 && file_exists(r->dir_fd, BACKUP_LIST_FILE))
+        return store_refuse(
+            &r->call->error, ST_INVALID,
+            "%s is a backup that no broker has used. Name the backup after `restore`, and the "
+            "broker's directory, or an empty one, in --data-dir",
+            data_dir);
     return r->dir_fd < 0 ? ST_OK : failed(r, file_each_name(r->dir_fd, ".", check_name, r), "can't be read");
 }
 

@@ -190,6 +190,15 @@ def test_a_removal_needs_a_yes_for_each_resource(side, user):
     assert "no ACL matches" in run("acls --remove --allow-principal User:app --topic a --force", *user()).stderr
 
 
+@pytest.mark.parametrize(
+    ("principal", "host", "has_note"),
+    [("User:app", "[::1]", True), ("User:app", "localhost", True), ("user:app", "*", True), ("User:app", "::1", False)],
+)
+def test_an_acl_that_matches_no_client_gets_a_note(user, principal, host, has_note):
+    done = run(f"acls --add --deny-principal {principal} --deny-host {host} --group noted", *user())
+    assert ("may match no client" in done.stderr) == has_note
+
+
 def test_the_name_of_an_acl_cannot_control_the_terminal(side, user):
     side.set_acls("allow app read group red\x1b[31m")
     assert "name=red?[31m," in run("acls --list", *user()).stdout

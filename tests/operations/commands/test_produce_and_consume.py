@@ -87,6 +87,11 @@ def test_the_quick_start_is_quiet_and_waits_for_no_rebalance(deploy, stack):
     assert topic.side.groups() == []
 
 
+def test_a_byte_order_mark_stays_and_gets_a_note(topic):
+    assert "byte order mark" in topic.run("produce", text=b"\xef\xbb\xbfann\r\n")[1]
+    assert topic.values() == [b"\xef\xbb\xbfann"]
+
+
 @pytest.mark.parametrize("separator", [None, b"\n", b"\r\n--\r\n", b""], ids=["default", "lf", "long", "whole"])
 def test_binary_values_pass_unchanged(topic, separator):
     noise = random.Random(1).randbytes(200_000)
@@ -333,6 +338,7 @@ def test_a_refusal_names_the_missing_permission(topic, tmp_path, kind):
         ("consume --value-deserializer my.Avro", 2, "my.Avro is not supported"),
         ("consume --include (", 2, "--include"),
         ("consume --partition 1", 1, "has no partition 1"),
+        ("produce --property parse.key=yes", 0, "parse.key is neither true nor false"),
     ],
 )
 def test_a_mistake_is_named(topic, line, code, words):

@@ -295,6 +295,7 @@ def test_a_topic_returns_to_a_gateway_with_a_topic_map(site, tmp_path, protocol)
 
 def test_a_wrong_command_line_or_backup_is_refused(site):
     assert "not a pattern" in site.run("--execute", code=2, topic="orders.*")
+    assert "--topic is given twice" in site.run("--execute", "--topic", "orders-eu", code=2)
     assert "has no topic orders_eu" in site.refusal(topic="orders_eu")
     assert "in the stream kafka, not in shop" in site.refusal(IGGY_KAFKA_IGGY_STREAM="shop")
     assert "TMPDIR" in site.run("--execute", code=1, TMPDIR=str(site.folder / "missing"))

@@ -250,6 +250,12 @@ def test_a_directory_that_is_probably_not_the_brokers_is_refused(backup, tmp_pat
     assert code == 2 and "files of Apache Kafka" in errors and names(tmp_path / "kafka") == {"meta.properties"}
 
 
+def test_swapped_directories_do_not_replace_the_backup(data, backup):
+    before = tree(backup)
+    assert f"{backup} is a backup" in fails(backup, "restore", data)
+    assert tree(backup) == before
+
+
 def test_verify_checks_its_operand(data, backup):
     assert succeeds(data, "verify", backup) == succeeds(backup, "verify")
     assert run(data, "verify", "")[0] == run(data, "verify", backup, backup)[0] == 2
