@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <poll.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -15,7 +16,8 @@
 #define BUFFER_BYTES    (32 << 20)
 #define BATCH_BYTES     1000000
 #define DELIVERY_MS     60000
-#define PENDING_MAX     256
+#define PENDING_MAX     1024
+#define BUCKETS_COUNT   64
 #define IN_FLIGHT_MAX   5
 #define SILENT_MS       2000 /* of the wait for the topic, before a note */
 #define TOPIC_PAUSE_US  20000
@@ -31,6 +33,7 @@ struct produce_tool {
 
     /* For choose_partition. The library calls it from its own thread only with the topic's exclusive lock. */
     int32_t sticky_partition, sticky_left_count;
+    _Atomic int32_t partitions_count; /* that it has last seen, or 0 */
 
     /* Records without headers, which borrow from the input. One call for many saves locks and clock reads. */
     rd_kafka_message_t pending[PENDING_MAX];
@@ -112,6 +115,7 @@ static int64_t conf_number(const struct record_client *c, const char *key) {
 static int32_t choose_partition(const rd_kafka_topic_t *topic, const void *key, size_t key_len,
                                 int32_t partitions_count, void *opaque, void *line) {
     struct produce_tool *p = opaque;
+    atomic_store_explicit(&p->partitions_count, partitions_count, memory_order_relaxed);
     if (key)
         return rd_kafka_msg_partitioner_murmur2(topic, key, key_len, partitions_count, opaque, line);
 
@@ -224,8 +228,39 @@ static size_t size_of(struct str part) {
     return part.len < 0 ? 0 : (size_t)part.len;
 }
 
+/*
+ * Sorts the pending records by partition, and keeps the order within each. The library's copies of one batch
+ * then lie together in memory, which saves most of its cache misses. Records without a key need no sorting.
+ */
+static void group_pending(struct produce_tool *p) {
+    static rd_kafka_message_t unsorted[PENDING_MAX];
+    const int32_t partitions_count = p->partitions_count;
+    int next[BUCKETS_COUNT + 1] = {0};
+    if (partitions_count < 2)
+        return;
+
+    for (int i = 0; i < p->pending_count; i++) {
+        rd_kafka_message_t *m = &unsorted[i];
+        *m = p->pending[i];
+        if (!m->key)
+            return;
+
+        m->partition =
+            rd_kafka_msg_partitioner_murmur2(p->topic, m->key, m->key_len, partitions_count, NULL, NULL);
+        next[m->partition % BUCKETS_COUNT + 1]++;
+    }
+
+    for (int i = 0; i < BUCKETS_COUNT; i++)
+        next[i + 1] += next[i];
+    assert(next[BUCKETS_COUNT] == p->pending_count);
+
+    for (int i = 0; i < p->pending_count; i++)
+        p->pending[next[unsorted[i].partition % BUCKETS_COUNT]++] = unsorted[i];
+}
+
 /* A full queue refuses all later records of a call too, so the order is kept. */
 static void enqueue_pending(struct produce_tool *p) {
+    group_pending(p);
     for (int done = 0; done < p->pending_count;) {
         rd_kafka_produce_batch(p->topic, RD_KAFKA_PARTITION_UA, RD_KAFKA_MSG_F_COPY, p->pending + done,
                                p->pending_count - done);

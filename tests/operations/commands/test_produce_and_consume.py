@@ -124,6 +124,16 @@ def test_a_full_queue_keeps_every_line_and_their_order(topic, acks):
     assert topic.values() == values
 
 
+@pytest.mark.parametrize("partitions", [6, 70])
+def test_each_partition_keeps_the_order_of_lines_with_different_keys(server, stack, partitions):
+    topic, numbers = Topic(server, stack, partitions), range(20_000)
+    text = b"".join(b"%d\n" % number if number % 3000 == 1 else b"key %d\t%d\n" % (number, number) for number in numbers)
+    topic.run("produce --property parse.key=true --property ignore.error=true --command-property buffer.memory=1", text=text)
+
+    stored = [[int(content[1]) for _, content in partition] for partition in topic.side.read(topic.name)]
+    assert all(part and part == sorted(part) for part in stored) and sorted(sum(stored, [])) == list(numbers)
+
+
 def test_a_thousand_lines_without_keys_share_a_partition(server, stack):
     """Each part is stored before the next one is sent, so the order does not depend on the input's speed."""
     topic, values = Topic(server, stack, 6), [b"%d" % number for number in range(1000)]
