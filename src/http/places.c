@@ -125,9 +125,10 @@ void place_leave(struct places *all, struct place *p, bool has_tls) {
     pthread_mutex_unlock(&all->lock);
 
     if (!has_tls && !was_replaced && !p->has_request && has_received_bytes(p->fd))
-        log_line_limited(LOG_INFO, "http",
-                         "a client has sent no HTTP request to the port for health checks. Kafka clients use "
-                         "another port, and HTTPS needs IGGY_KAFKA_HTTP_TLS",
-                         LTEXT("peer", p->peer), LTEXT("setting", "IGGY_KAFKA_BIND_ADDR"));
+        log_line_limited(
+            LOG_INFO, "http",
+            "a client has sent no HTTP request to the port for health checks. Kafka clients use "
+            "another port, HTTPS needs IGGY_KAFKA_HTTP_TLS, and the PROXY protocol is not supported",
+            LTEXT("peer", p->peer), LTEXT("setting", "IGGY_KAFKA_BIND_ADDR"));
     mem_free(p);
 }

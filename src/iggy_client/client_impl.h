@@ -61,6 +61,7 @@ struct iggy_connection {
     struct link waiting;          /* iggy_request.waiting_link: they continue when it is ready or closed */
     uint32_t password_generation; /* of its login */
     bool was_ready;
+    bool speaks_http;                  /* by the first bytes of the server */
     bool is_outdated;                  /* its node has a new epoch */
     bool leaving;                      /* it is being closed */
     int64_t close_ms;                  /* the deadline of its logout */

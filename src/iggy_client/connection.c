@@ -13,6 +13,7 @@
 #include "base/random.h"
 #include "iggy/errors.h"
 #include "iggy_client/client_impl.h"
+#include "net/guess.h"
 #include "net/loop.h"
 
 #define BULK_FLIGHT_MIN 16 /* on a connection with protocol 0.11 */
@@ -180,6 +181,9 @@ static void connection_report_end(const struct iggy_connection *k) {
         c->paused_ms = is_alone ? loop_now_ms(loop_of(k)) + CHECK_PAUSE_MS : 0;
         snprintf(why, sizeof why, "the node takes no login now: %s", iggy_error_name(s->end_code));
         connection_report(k, is_alone ? ROUTING_UNDECIDED : ROUTING_BUSY, why);
+    } else if (k->speaks_http) {
+        connection_report(k, ROUTING_UNREACHABLE,
+                          "this port speaks HTTP; use Iggy's TCP port, by default 8090");
     } else if (is_silent) {
         connection_report(k, ROUTING_UNANSWERED, "the login has timed out");
     } else {
@@ -251,6 +255,12 @@ static void connection_take(struct iggy_connection *k, struct frame *f) {
 static int64_t connection_frame_bytes(const uint8_t *head, int64_t frame_bytes_max) {
     int64_t bytes = le_get32(head + FRAME_SIZE_OFFSET);
     return bytes < IGGY_HEADER_BYTES || bytes - IGGY_HEADER_BYTES > frame_bytes_max ? -1 : bytes;
+}
+
+/* Only explains a failed login, because the checksum with which an Iggy frame begins can look like anything. */
+static void connection_on_first_bytes(struct conn *conn, struct bytes first) {
+    struct iggy_connection *k = connector_user(conn);
+    k->speaks_http = protocol_guess(first) == GUESS_HTTP;
 }
 
 static void connection_on_frame(struct conn *conn, struct frame *f) {
@@ -462,6 +472,7 @@ static const struct conn_protocol protocol = {
     .trusted_bytes_max = TRUSTED_BYTES_MAX,
     .frame_bytes = connection_frame_bytes,
     .on_open = connection_on_open,
+    .on_first_bytes = connection_on_first_bytes,
     .on_frame = connection_on_frame,
     .on_hangup = connection_on_hangup,
     .on_reading_end = connection_on_reading_end,

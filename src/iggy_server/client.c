@@ -136,15 +136,17 @@ static void client_on_first_bytes(struct conn *conn, struct bytes first) {
     static const char *const problems[] = {
         [GUESS_TLS] = "a client uses TLS at the port for Iggy clients, which has none",
         [GUESS_HTTP] = "a client speaks HTTP at the port for Iggy's binary protocol",
-        [GUESS_KAFKA] = "a Kafka client has connected to the port for Iggy clients"};
+        [GUESS_KAFKA] = "a Kafka client has connected to the port for Iggy clients",
+        [GUESS_PROXY] = proxy_advice};
     static const char *const settings[] = {[GUESS_TLS] = "IGGY_KAFKA_IGGY_LISTEN_TLS",
                                            [GUESS_HTTP] = "IGGY_KAFKA_HTTP_ADDR",
-                                           [GUESS_KAFKA] = "IGGY_KAFKA_BIND_ADDR"};
+                                           [GUESS_KAFKA] = "IGGY_KAFKA_BIND_ADDR",
+                                           [GUESS_PROXY] = NULL};
     const enum protocol_guess guess = protocol_guess(first);
     if (guess != GUESS_NONE &&
         (first.len < IGGY_HEADER_BYTES || client_frame_bytes(first.ptr, INT32_MAX) < 0))
         log_line_limited(LOG_WARN, "iggy", problems[guess], LTEXT("peer", conn_peer(conn)),
-                         LTEXT("setting", settings[guess]));
+                         settings[guess] ? LTEXT("setting", settings[guess]) : (struct log_field){0});
 }
 
 static void client_on_open(struct conn *conn) {

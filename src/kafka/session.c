@@ -39,6 +39,8 @@ static void session_on_limit(struct conn *c, enum conn_limit limit, const uint8_
         const enum protocol_guess guess = protocol_guess((struct bytes){head, FRAME_PREFIX});
         if (guess == GUESS_TLS)
             w = (struct session_warning){.why = "the client uses TLS, and this listener does not"};
+        if (guess == GUESS_PROXY)
+            w = (struct session_warning){.why = proxy_advice};
         if (guess == GUESS_HTTP)
             w = (struct session_warning){
                 .why = "the client speaks HTTP, but the console and the metrics have another port",

@@ -127,6 +127,12 @@ static enum status handshake_fails(struct conn *c, int error) {
     long verified = SSL_get_verify_result(tls->ssl);
     const char *why = ERR_reason_error_string(ERR_peek_error());
     const char *mistake = SSL_is_server(tls->ssl) ? client_mistake(ERR_peek_error()) : NULL;
+    const enum protocol_guess other = tls_other_protocol(tls->ssl);
+    if (other == GUESS_PROXY && SSL_is_server(tls->ssl))
+        mistake = proxy_advice;
+    if (other == GUESS_HTTP && !SSL_is_server(tls->ssl))
+        why = "this port speaks plain HTTP; check the port's number";
+
     enum status st = ST_IO;
     if (verified != X509_V_OK && error == SSL_ERROR_SSL) {
         st = ST_INVALID;

@@ -4,8 +4,14 @@
 
 #include "base/base.h"
 
-enum protocol_guess { GUESS_NONE, GUESS_TLS, GUESS_HTTP, GUESS_KAFKA };
+enum protocol_guess { GUESS_NONE, GUESS_TLS, GUESS_HTTP, GUESS_KAFKA, GUESS_PROXY };
 
-/* first: any bytes with which a connection begins. TLS and HTTP need 4 of them, Kafka its whole first request. */
+/* The cause and the remedy for GUESS_PROXY, on every listener. */
+extern const char proxy_advice[];
+
+/*
+ * first: any bytes with which a connection begins. Kafka needs its whole first request, the others 4 bytes.
+ * GUESS_HTTP is a request or a response, and GUESS_PROXY a load balancer's header of version 1 or 2.
+ */
 enum protocol_guess protocol_guess(struct bytes first);
 #endif

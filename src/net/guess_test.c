@@ -22,3 +22,19 @@ TEST(no_cut_of_a_kafka_request_is_guessed) {
         mem_free(cut);
     }
 }
+
+TEST(every_cut_of_a_proxy_header_is_guessed_from_four_bytes_on) {
+    const struct bytes headers[] = {BYTES_OF("PROXY TCP4 127.0.0.1 127.0.0.1 40000 9092\r\n"),
+                                    BYTES_OF("\r\n\r\n\0\r\nQUIT\n\x20\0\0\0")};
+    for (const struct bytes *header = headers; header < headers + COUNT_OF(headers); header++) {
+        for (int32_t len = 1; len <= header->len; len++) {
+            uint8_t *cut = mem_take((size_t)len);
+            CHECK(cut != NULL);
+            memcpy(cut, header->ptr, (size_t)len);
+            CHECK_EQ(protocol_guess((struct bytes){cut, len}), len < 4 ? GUESS_NONE : GUESS_PROXY);
+            mem_free(cut);
+        }
+    }
+
+    CHECK_EQ(protocol_guess(BYTES_OF("\r\n\r\nhello")), GUESS_NONE);
+}

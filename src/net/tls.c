@@ -49,7 +49,17 @@ static int socket_read(BIO *b, char *out, int len) {
         BIO_set_retry_read(b);
     if (n == 0)
         BIO_set_flags(b, BIO_FLAGS_IN_EOF);
+
+    if (n > 0 && BIO_number_read(b) == 0) {
+        const enum protocol_guess guess = protocol_guess((struct bytes){(const uint8_t *)out, (int32_t)n});
+        if (guess == GUESS_HTTP || guess == GUESS_PROXY) /* without memory, the log has OpenSSL's reason */
+            (void)BIO_set_app_data(b, (void *)(intptr_t)guess);
+    }
     return (int)n;
+}
+
+enum protocol_guess tls_other_protocol(const SSL *ssl) {
+    return (enum protocol_guess)(intptr_t)BIO_get_app_data(SSL_get_rbio(ssl));
 }
 
 static long socket_ctrl(BIO *b, int command, long number, void *pointer) {

@@ -4,6 +4,7 @@
 
 #include <openssl/ssl.h>
 
+#include "net/guess.h"
 #include "net/tls.h"
 
 #define TLS_RECORD_BYTES ((size_t)16 * 1024) /* largest payload of a record */
@@ -19,6 +20,9 @@ SSL *tls_open(struct tls *t, int fd, const char *name) MUST_USE;
  * holds until it closes; NULL: no memory. Any thread.
  */
 struct tls_peer *tls_note_peer(struct tls *t, const SSL *ssl, const char *address) MUST_USE;
+
+/* GUESS_HTTP or GUESS_PROXY if the peer's first bytes were of that protocol; otherwise GUESS_NONE. */
+enum protocol_guess tls_other_protocol(const SSL *ssl);
 
 /* ---- tls_dates.c ---- */
 

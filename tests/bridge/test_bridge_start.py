@@ -3,7 +3,9 @@
 import os
 import re
 import socket
+import socketserver
 import subprocess
+import threading
 import time
 
 import pytest
@@ -98,6 +100,26 @@ def test_a_name_that_nobody_has(tmp_path):
 def test_a_server_that_speaks_something_else(tmp_path):
     with Server(BACKEND="stub") as kafka:  # takes Kafka's frames only
         waits(kafka.bootstrap, tmp_path, "the connection was lost before the login was answered")
+
+
+class HttpPort(socketserver.BaseRequestHandler):
+    """Answers other protocols as the HTTP port of Apache's server does."""
+
+    def handle(self):
+        self.request.recv(4096)
+        self.request.sendall(b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: 0\r\n\r\n")
+
+
+@pytest.mark.parametrize(
+    ("tls", "reason"), [("false", "this port speaks HTTP; use Iggy's TCP port"), ("true", "no TLS: this port speaks plain HTTP")]
+)
+def test_the_http_port_of_iggy_is_named_at_the_first_attempt(tmp_path, tls, reason):
+    with socketserver.TCPServer(("127.0.0.1", 0), HttpPort) as http:
+        threading.Thread(target=http.serve_forever, args=(0.05,), daemon=True).start()
+        try:
+            waits("127.0.0.1:%d" % http.server_address[1], tmp_path, reason, IGGY_TLS_ENABLED=tls)
+        finally:
+            http.shutdown()
 
 
 def test_a_server_that_comes_later_is_taken(tmp_path):

@@ -71,6 +71,35 @@ def test_a_client_at_the_wrong_port_is_named(server, port, send, text, setting):
     assert "MAX_FRAME_SIZE" not in server.log()
 
 
+PROXY_HEADERS = {
+    "v1": b"PROXY TCP4 127.0.0.1 127.0.0.1 40000 9092\r\n",
+    "v2": b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c" + bytes([127, 0, 0, 1] * 2) + b"\x9c\x40\x23\x84",
+}
+
+
+@pytest.mark.parametrize("version", PROXY_HEADERS)
+@pytest.mark.parametrize("has_tls", [False, True])
+def test_the_header_of_a_load_balancer_is_named(tmp_path, version, has_tls):
+    files = {"TLS_CERT_FILE": tmp_path / "cert", "TLS_KEY_FILE": tmp_path / "key"}
+    command = "openssl req -x509 -newkey ed25519 -nodes -keyout key -out cert -subj /CN=localhost"
+    subprocess.run(command.split(), cwd=tmp_path, capture_output=True, check=True)
+
+    def send_header(address):
+        host, port = address.rsplit(":", 1)
+        with socket.create_connection((host, int(port)), 60) as conn:
+            conn.sendall(PROXY_HEADERS[version])
+
+    advice = "the PROXY protocol is not supported; switch it off at the load balancer"
+    with deployment("embedded", iggy=True, **(files if has_tls else {})) as own:
+        line = line_after(own, advice, lambda: send_header(own.bootstrap))
+        assert " warn " in line and "setting=" not in line
+        assert ("TLS handshake failed" if has_tls else "connection closes") in line
+
+        if not has_tls:
+            send_header(own.iggy_address)
+            wait_until(lambda: any(advice in line and "connection closes" not in line for line in own.log().splitlines()))
+
+
 def test_a_login_at_a_listener_without_logins_is_named(server):
     def shake_hands():
         assert Conn(server.bootstrap, timeout=60).rq("SaslHandshake", 1, {"mech": "PLAIN"})["err"] == 34
