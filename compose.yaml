@@ -127,6 +127,7 @@ services:
   iggy-0: &iggy-0
     profiles: [cluster]
     image: docker.io/apache/iggy:0.10.0
+    stop_grace_period: 40s # later builds hand over their primaries for up to 15 s
     environment:
       IGGY_TCP_ADDRESS: 0.0.0.0:8090
       IGGY_HTTP_ENABLED: "false"

@@ -46,6 +46,7 @@ struct iggy_cluster {
     char server_versions[ROUTING_NODES_MAX][IGGY_SERVER_VERSION_BYTES]; /* of each node's last login */
     _Atomic int64_t troubled_ms, round_trip_us;
     _Atomic bool is_own_listener;
+    _Atomic bool moved[4096]; /* moved.h; by target_key */
     struct known_host hosts[ROUTING_NODES_MAX];
     char addresses[];
 };

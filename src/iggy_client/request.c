@@ -10,6 +10,7 @@
 #include "iggy/codec.h"
 #include "iggy/errors.h"
 #include "iggy_client/client_impl.h"
+#include "iggy_client/moved.h"
 #include "net/loop.h"
 
 #define CONFIRMATION_BYTES_MAX 512
@@ -440,6 +441,9 @@ void request_on_answer(const struct iggy_event *e, struct frame **f) {
     bool continues = is_own ? request_take_answer(r, e) : request_take_route(r, &e->outcome);
     if (metrics && (!continues || !is_own))
         histogram_add(&metrics->requests[iggy_command_place(r->call.command)], clock_us() - r->began_us);
+
+    if (!continues && r->code == IGGY_ERR_EPOCH_ROUTES_REQUIRED)
+        moved_note(r);
 
     enum iggy_retry retry = iggy_error_retry(r->code);
     if (continues) {

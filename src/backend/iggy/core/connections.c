@@ -107,11 +107,7 @@ void bridge_end_pauses(struct bridge_loop *l) {
 
 static enum status status_of_answer(const struct iggy_request *r, enum iggy_call_kind call) {
     enum status st = iggy_status_of(r->code, call);
-    if (r->code == IGGY_ERR_EPOCH_ROUTES_REQUIRED)
-        log_line_limited(LOG_WARN, "iggy",
-                         "Iggy has moved a partition to other nodes, and the gateway cannot follow it",
-                         LTEXT("command", r->command ? r->command->name : "?"));
-    else if (st == ST_IO && call != IGGY_CALL_READ)
+    if (st == ST_IO && call != IGGY_CALL_READ)
         log_line_limited(LOG_WARN, "iggy", "the Iggy server can't store data: its disk may be full",
                          LTEXT("command", r->command ? r->command->name : "?"), LINT("code", r->code),
                          LTEXT("error", iggy_error_name(r->code)));
