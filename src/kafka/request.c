@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "kafka/login_hint.h"
 #include "kafka/metrics.h"
 #include "kafka/session.h"
 #include "net/loop.h"
@@ -232,6 +233,8 @@ void request_run(struct request *r) {
         return;
     }
 
+    if (s->may_expect_logins)
+        login_hint_on_request(s);
     s->may_expect_logins = false;
     enum status st = request_header_decode(&r->body, &header);
     if (st) {

@@ -3,6 +3,7 @@
 #include "base/be.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "kafka/login_hint.h"
 #include "kafka/metrics.h"
 #include "net/guess.h"
 #include "net/loop.h"
@@ -33,6 +34,8 @@ static void session_on_limit(struct conn *c, enum conn_limit limit, const uint8_
         w.why =
             w.bytes < REQUEST_BYTES_MIN ? "the length of a request is not valid" : "the request is too large";
         w.setting = fits ? "IGGY_KAFKA_MEMORY_BUDGET" : "IGGY_KAFKA_MAX_FRAME_SIZE";
+        if (w.bytes < REQUEST_BYTES_MIN)
+            w.setting = NULL; /* none makes such a length valid */
         if (s->login.state != LOGIN_DONE && fits && w.bytes >= REQUEST_BYTES_MIN)
             w = (struct session_warning){.why = "a request before the login is too large", .bytes = w.bytes};
 
@@ -276,11 +279,7 @@ static void session_on_reading_end(struct conn *c) {
     if (!s)
         return;
     if (s->may_expect_logins && !atomic_load(&s->kafka->stopping))
-        log_line_limited(
-            LOG_INFO, "kafka",
-            "a client has left after ApiVersions, as it does if it wants to log in; this listener "
-            "has no logins",
-            LSTR("client", str_of(s->name)), LTEXT("peer", conn_peer(c)), LTEXT("setting", LOGINS_SETTING));
+        login_hint_on_leave(s);
 
     placement_release(&s->placement);
     frame_free(s->held); /* as all input that has not become a request */

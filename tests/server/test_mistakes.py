@@ -113,6 +113,31 @@ def test_a_login_at_a_listener_without_logins_is_named(server):
     producer.purge()
 
 
+def test_unused_connections_of_a_working_client_get_no_hint_at_logins():
+    def connect():
+        conn = Conn(own.bootstrap, timeout=60)
+        assert conn.rq("ApiVersions", 3, {"name": "librdkafka", "ver": "2.0.2"})["err"] == 0
+        return conn
+
+    # With one thread, the broker handles the ends of the connections before the requests of the next round.
+    with deployment("embedded", THREADS=1) as own:
+        for _ in range(5):
+            used, *unused = [connect() for _ in range(4)]
+            used.rq("Metadata", 9, {"topics": []})
+            for conn in used, *unused:
+                conn.close()
+
+        connect().rq("Metadata", 9, {"topics": []})
+        assert "has left after ApiVersions" not in own.log()
+
+
+@pytest.mark.parametrize("length", [-1, 3])
+def test_an_invalid_length_names_no_setting(length):
+    with deployment("embedded") as own:
+        send = functools.partial(send_once, own.bootstrap, lambda conn: conn.raw(length.to_bytes(4, "big", signed=True)))
+        assert "setting=" not in line_after(own, "the length of a request is not valid", send)
+
+
 def refused_mechanism(server, mechanism):
     def shake_hands():
         assert Conn(server.bootstrap, timeout=60).rq("SaslHandshake", 1, {"mech": mechanism})["err"] == 33

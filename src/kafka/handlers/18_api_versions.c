@@ -10,6 +10,7 @@
 
 #include "base/utf8.h"
 #include "kafka/features.h"
+#include "kafka/login_hint.h"
 #include "kafka/session.h"
 
 /* Letters and digits, and '-' and '.' between them (KIP-511). */
@@ -64,6 +65,8 @@ static void note_library(struct request *r) {
     struct session *s = r->session;
     s->is_librdkafka = is_librdkafka(r);
     s->may_expect_logins = !r->listener->has_logins && s->is_librdkafka;
+    if (s->may_expect_logins)
+        login_hint_on_versions(s);
     utf8_copy(in->client_software_name, s->library, sizeof s->library);
     utf8_copy(in->client_software_version, s->library_version, sizeof s->library_version);
 }
