@@ -17,7 +17,7 @@
 #include "base/random.h"
 #include "config/config_impl.h"
 #include "config/text.h"
-#include "config/toml.h"
+#include "config/toml_advice.h"
 
 #define BETWEEN(a, b) \
     { .least = (a), .most = (b) }
@@ -225,7 +225,7 @@ static void take_environment(struct loading *l, char **environment) {
 
 /* ---- file ---- */
 
-static void take_key(void *user, const char *key, const char *text, int line) {
+static void take_key(void *user, const char *key, const char *text, enum toml_form form, int line) {
     struct loading *l = user;
     const char *file = l->config->file;
     int v = variable_find(key, strlen(key), FROM_FILE);
@@ -233,9 +233,10 @@ static void take_key(void *user, const char *key, const char *text, int line) {
     if (v < 0) {
         snprintf(what, sizeof what, "%s, line %d: unknown key %.100s", file, line, key);
         report_unknown(l, what, key, strlen(key), FROM_FILE);
-    } else if (!text) {
-        report_add(l->report, "%s, line %d: %s must be a text, a whole number, true or false", file, line,
-                   key);
+    } else if (form != TOML_FORM_GOOD) {
+        char advice[TOML_ADVICE_BYTES];
+        toml_advice(v, key, text, form, l->home, advice);
+        report_add(l->report, "%s, line %d: %s", file, line, advice);
     } else {
         loading_set(l, v, FROM_FILE, text);
         l->config->file_lines[v] = line;
@@ -354,6 +355,13 @@ static void value_failed(struct loading *l, int v, enum status st, const char *w
     report_add(l->report, CONFIG_PREFIX "%s%s%s: %s", config_variables[v].name, shown, origin, why);
 }
 
+struct value_type variable_type(int v) {
+    struct value_type type = config_variables[v].type;
+    type.unit =
+        v == CONFIG_IGGY_MAX_MESSAGE_SIZE ? QUANTITY_IGGY_BYTES : variable_unit(config_variables[v].name);
+    return type;
+}
+
 /* Every value of every source passes here, once. False: the setting is unset or wrong. */
 static bool parse_value(struct loading *l, int v) {
     struct config *c = l->config;
@@ -364,8 +372,7 @@ static bool parse_value(struct loading *l, int v) {
     assert(!c->literals[v]);
     l->is_parsed[v] = true;
 
-    struct value_type type = variable->type;
-    type.unit = v == CONFIG_IGGY_MAX_MESSAGE_SIZE ? QUANTITY_IGGY_BYTES : variable_unit(variable->name);
+    struct value_type type = variable_type(v);
     enum status st = value_clean(&type, c->texts[v], l->home, &clean, why);
     if (!st && strcmp(clean, c->texts[v]) != 0) {
         c->literals[v] = c->texts[v];

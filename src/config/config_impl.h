@@ -35,6 +35,9 @@ const char *variable_public_part(const struct variable *variable, const char *te
 #define CONFIG_NAME_BYTES 64
 void variable_spell(const char *name, enum setting_source style, char *out); /* CONFIG_NAME_BYTES */
 
+/* The type of the setting v, with its unit. */
+struct value_type variable_type(int v);
+
 /* The unit of a number, by the end of the setting's name. */
 enum quantity_unit variable_unit(const char *name);
 

@@ -495,13 +495,14 @@ TEST(a_file_holds_texts_whole_numbers_and_booleans) {
     CHECK(config.auto_create_topics);
     CHECK_EQ(config.fsync.interval_ms, 9);
     CHECK_EQ(config.segment_bytes, 2 << 20);
-    static const char *const values[] = {"1.5", "[1]", "{a = 1}", "2026-01-01", "\"a\\u0000b\""};
+    static const char *const values[] = {"1.5", "2026-01-01", "[1]", "{a = 1}", "\"a\\u0000b\""};
     for (size_t i = 0; i < COUNT_OF(values); i++) {
         char text[64], expected[512];
         snprintf(text, sizeof text, "\nthreads = %s\n", values[i]);
         CHECK_EQ(load_file(text), ST_INVALID);
-        snprintf(expected, sizeof expected,
-                 "%s, line 2: threads must be a text, a whole number, true or false", config.file);
+        snprintf(expected, sizeof expected, "%s, line 2: threads%s", config.file,
+                 i < 2 ? ": must be a whole number from 1 to 256, or auto"
+                       : " must be a text, a whole number, true or false");
         CHECK(reported(expected));
     }
 }

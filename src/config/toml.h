@@ -8,16 +8,28 @@
 extern "C" {
 #endif
 
-/*
- * Receives one top-level key. The texts are valid during the call.
- * text  the value as in an environment variable; NULL: not a text, a whole number or a boolean
- * line  from 1
- */
-typedef void toml_key_fn(void *user, const char *key, const char *text, int line);
+#define TOML_QUOTES_ADVICE "put the value in quotes: key = \"...\""
+
+enum toml_form {
+    TOML_FORM_GOOD,       /* a text, a whole number or a boolean */
+    TOML_FORM_BARE,       /* not TOML, but it would be in quotes */
+    TOML_FORM_OTHER_TYPE, /* a fraction, a date or a time */
+    TOML_FORM_LIST,
+    TOML_FORM_OTHER,
+};
 
 /*
- * Call each for every key in the content of a file, in any order. Returns 0, or -1 if it is not TOML; then error has one sentence with path
- * and line, and each may have been called for some keys.
+ * Receives one top-level key. The texts are valid during the call. Each form but the first is an error, which
+ * the function must report.
+ * text  the value as in an environment variable, or as it was typed; NULL for the last two forms
+ * line  from 1
+ */
+typedef void toml_key_fn(void *user, const char *key, const char *text, enum toml_form form, int line);
+
+/*
+ * Call each for every key in the content of a file, in any order; a key with TOML_FORM_BARE is the only one.
+ * Returns 0, or -1 if it is not TOML for another reason; then error has one sentence with path and line, and
+ * each may have been called for some keys.
  */
 int toml_read(const char *path, const char *content, toml_key_fn *each, void *user, char *error,
               size_t error_bytes);
@@ -25,7 +37,7 @@ int toml_read(const char *path, const char *content, toml_key_fn *each, void *us
 /*
  * Receives one key of a file with tables [topics.NAME].
  * topic  NAME; NULL: a top-level key
- * text   as above; also NULL for a key that does not belong into such a file
+ * text   NULL for a value that is no text, and for a key that does not belong into such a file
  */
 typedef void toml_row_fn(void *user, const char *topic, const char *key, const char *text, int line);
 

@@ -210,6 +210,34 @@ def test_forgotten_quotes_are_named(tmp_path, value):
     assert result.stderr.endswith('line 2: put the value in quotes: key = "..."\n')
 
 
+@pytest.mark.parametrize(
+    ("line", "advice", "followed"),
+    [
+        ("sasl_enabled = True", "true or false", "sasl_enabled = true"),
+        ("threads = many", "must be a whole number", "threads = 2"),
+        ("threads = 1.5", "threads: must be a whole number", "threads = 2"),
+        ("retention_ms = 6.048e+08 # a week", "in quotes", 'retention_ms = "6.048e+08" # a week'),
+        ("retention_ms = 7d # a week", "in quotes", 'retention_ms = "7d" # a week'),
+        ("data_dir = a\\data", "in single quotes", "data_dir = 'a\\data'"),
+        ('data_dir =\u00a0"data"', "no-break space", 'data_dir = "data"'),
+        ('root_password\u00a0= "a-secret"', "no-break space", 'root_password = "a-secret"'),
+        ("data_dir = \u201cdata\u201d", "typographic quotes", 'data_dir = "data"'),
+        ('sasl_mechanisms = ["PLAIN", "SCRAM-SHA-256"]', "with commas", 'sasl_mechanisms = "PLAIN,SCRAM-SHA-256"'),
+        ('data_dir = ["a", "b"]', "must be a text", 'data_dir = "a"'),
+    ],
+)
+def test_the_advice_for_a_line_of_toml_works(tmp_path, line, advice, followed):
+    def check(text):
+        (tmp_path / "c.toml").write_text(text + "\n", encoding="utf-8")
+        return run("--check-config", "--config=c.toml", cwd=tmp_path)
+
+    result = check(line)
+    assert result.returncode == 2 and advice in result.stderr and "a-secret" not in result.stderr
+    for other in {"in quotes", "with commas"} - {advice}:
+        assert other not in result.stderr
+    assert check(followed).returncode == 0
+
+
 def test_names_of_kafka_inside_a_text_hide_no_other_mistake(tmp_path):
     (tmp_path / "c.toml").write_text('topic_defaults = """\nmessage.max.bytes=5000000"""\nmax_conections = 5\n')
     assert "did you mean max_connections?" in run("--config=c.toml", cwd=tmp_path).stderr
