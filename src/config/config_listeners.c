@@ -436,7 +436,7 @@ static void settle_short_form(struct config *c, bool has_internal, struct config
         read_entries(c, CONFIG_ADVERTISED_LISTENERS, c->listener_texts[1], report, advertise);
     else if (has_text(c, CONFIG_ADVERTISED_LISTENERS))
         report_add(report, "IGGY_KAFKA_ADVERTISED_LISTENERS needs IGGY_KAFKA_LISTENERS; with "
-                           "IGGY_KAFKA_BIND_ADDR, set IGGY_KAFKA_ADVERTISED_HOST");
+                           "IGGY_KAFKA_BIND_ADDR, set IGGY_KAFKA_ADVERTISED_HOST instead");
 
     if (!c->kafka[0].advertised_host && address_is_wildcard(c->bind_addr)) /* */
         report_add(report,

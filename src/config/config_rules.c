@@ -107,8 +107,9 @@ static void check_security(const struct config *c, struct config_report *report)
         report_add(report, "%s is set, but IGGY_KAFKA_IGGY_TLS_ENABLED is not true: it has no effect",
                    c->iggy_tls_ca_file ? "IGGY_KAFKA_IGGY_TLS_CA_FILE" : "IGGY_KAFKA_IGGY_TLS_DOMAIN");
     if (c->iggy_tls_enabled && !c->sasl_enabled && c->backend != BACKEND_IGGY) /* */
-        report_add(report, "IGGY_KAFKA_IGGY_TLS_ENABLED=true needs a connection to Iggy: "
-                           "IGGY_KAFKA_BACKEND=iggy or IGGY_KAFKA_SASL_ENABLED=true");
+        report_add(report,
+                   "IGGY_KAFKA_IGGY_TLS_ENABLED=true needs a connection to Iggy: "
+                   "remove it, or set IGGY_KAFKA_BACKEND=iggy and IGGY_KAFKA_IGGY_PASSWORD for a gateway");
     if (c->backend == BACKEND_IGGY && !c->iggy_password) /* */
         report_add(
             report, "IGGY_KAFKA_IGGY_PASSWORD must be set when IGGY_KAFKA_BACKEND is iggy%s",
@@ -134,7 +135,9 @@ static void check_logins(const struct config *c, struct config_report *report) {
                    "OAUTHBEARER",
                    c->sasl_mechanisms);
     else if (c->backend != BACKEND_EMBEDDED && strstr(c->sasl_mechanisms, "SCRAM"))
-        report_add(report, "IGGY_KAFKA_SASL_MECHANISMS=%s: SCRAM needs IGGY_KAFKA_BACKEND=embedded",
+        report_add(report,
+                   "IGGY_KAFKA_SASL_MECHANISMS=%s: SCRAM needs IGGY_KAFKA_BACKEND=embedded; to keep using "
+                   "Iggy, remove SCRAM from the list",
                    c->sasl_mechanisms);
 }
 
@@ -250,12 +253,21 @@ static void warn_of_forms(const struct config *c, struct config_report *report) 
         report_add(report, "%s has no settings (--config)", c->file);
 }
 
-void config_warnings(const struct config *c, struct config_report *report) {
+/* What would give the setting v an effect. SASL_ENABLED is an error beside LISTENERS. */
+static const char *effect_needs(const struct config *c, int v) {
     static const char *const needs[] = {[LOG] = "a backend that keeps records",
                                         [EMBEDDED] = "IGGY_KAFKA_BACKEND=embedded",
                                         [IGGY] = "IGGY_KAFKA_BACKEND=iggy",
                                         [SASL] = "IGGY_KAFKA_SASL_ENABLED=true",
                                         [OAUTH] = "IGGY_KAFKA_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL"};
+    if (v == CONFIG_OFFSETS_RETENTION_MINUTES && c->backend == BACKEND_IGGY)
+        return "IGGY_KAFKA_CLUSTER=on";
+    if (config_variables[v].used_by == SASL && c->listeners && c->listeners[0])
+        return "a listener with SASL_PLAINTEXT or SASL_SSL in IGGY_KAFKA_LISTENERS";
+    return needs[config_variables[v].used_by];
+}
+
+void config_warnings(const struct config *c, struct config_report *report) {
     memset(report, 0, sizeof *report);
     bool has_tls = c->iggy_listen_tls || c->http_tls;
     for (int i = 0; i < c->kafka_count; i++)
@@ -281,7 +293,5 @@ void config_warnings(const struct config *c, struct config_report *report) {
     for (int v = 0; v < CONFIG_COUNT; v++)
         if (config_is_chosen(c, v) && !config_has_effect(c, v))
             report_add(report, "IGGY_KAFKA_%s has no effect without %s", config_variables[v].name,
-                       v == CONFIG_OFFSETS_RETENTION_MINUTES && c->backend == BACKEND_IGGY
-                           ? "IGGY_KAFKA_CLUSTER=on"
-                           : needs[config_variables[v].used_by]);
+                       effect_needs(c, v));
 }

@@ -613,7 +613,7 @@ TEST(tls_settings_that_nothing_would_use_are_refused) { /* A-32 */
         "IGGY_KAFKA_IGGY_TLS_CA_FILE is set, but IGGY_KAFKA_IGGY_TLS_ENABLED is not true: it has no effect"));
     CHECK_EQ(load_environment("IGGY_KAFKA_IGGY_TLS_ENABLED=true"), ST_INVALID);
     CHECK(reported("IGGY_KAFKA_IGGY_TLS_ENABLED=true needs a connection to Iggy: "
-                   "IGGY_KAFKA_BACKEND=iggy or IGGY_KAFKA_SASL_ENABLED=true"));
+                   "remove it, or set IGGY_KAFKA_BACKEND=iggy and IGGY_KAFKA_IGGY_PASSWORD for a gateway"));
     char *cert[] = {"--tls-cert-file", (char *)file_with("pem"), NULL};
     CHECK_EQ(load(cert, NULL), ST_INVALID);
     CHECK(reported("IGGY_KAFKA_TLS_CERT_FILE and IGGY_KAFKA_TLS_KEY_FILE must be set together"));
