@@ -403,6 +403,33 @@ enum status access_ask(const struct access_user *user, const struct question *q)
                                  : ST_OK;
 }
 
+void access_explain(const struct access_user *user, const struct question *q, struct explanation *out) {
+    const struct access_settings *settings = &user->access->settings;
+    if (user->id == ACCESS_READ_WRITE || user->id == ACCESS_ANONYMOUS) {
+        explanation_init(out, q->action);
+        snprintf(
+            out->reason, sizeof out->reason,
+            user->id == ACCESS_READ_WRITE
+                ? "With IGGY_KAFKA_ANONYMOUS_RIGHTS=read-write, a client may only produce and consume. Use "
+                  "a listener with authentication."
+                : "The client has not authenticated. Give it a certificate that names a user.");
+        out->is_final = true;
+        return;
+    }
+
+    if (settings->users)
+        users_explain(settings->users, str_of(user->name), user->host, q, out);
+    else
+        explanation_init(out, q->action);
+
+    if (!out->is_final && settings->by_gateway && user->id != ACCESS_NO_USER &&
+        action_in_iggy(q->action) == ACTION_MANAGE_TOPIC)
+        snprintf(
+            out->reason, sizeof out->reason,
+            "With IGGY_KAFKA_AUTHORIZATION=gateway, only the global Iggy permission manage_topics allows "
+            "it. Add it with iggy-gateway-kafka users grant.");
+}
+
 enum status access_may(const struct access_user *user, enum user_action action, uint32_t stream_id,
                        uint32_t topic_id) {
     return access_ask(user, &(struct question){action, stream_id, topic_id, STR_NULL});

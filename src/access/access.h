@@ -16,6 +16,7 @@
 #include "net/op.h"
 #include "net/timer.h"
 #include "net/work.h"
+#include "users/explanation.h"
 #include "users/users.h"
 
 #define ACCESS_NAME_BYTES 51 /* of a user, terminated */
@@ -163,6 +164,9 @@ enum status access_ask(const struct access_user *user, const struct question *q)
 /* access_ask without a name: for the server itself, and for the bridge, which has no ACLs. */
 enum status access_may(const struct access_user *user, enum user_action action, uint32_t stream_id,
                        uint32_t topic_id) MUST_USE;
+
+/* Why access_ask has returned ST_DENIED. Any thread; does not block. */
+void access_explain(const struct access_user *user, const struct question *q, struct explanation *out);
 
 /* As users_decide. VERDICT_NO_RULE without a user of the embedded log. Any thread; does not block. */
 enum verdict access_verdict(const struct access_user *user, const struct question *q);

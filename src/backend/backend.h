@@ -504,6 +504,8 @@ struct backend_ops {
     enum status (*defaults)(struct backend *b, struct arena *a, struct setting_list *out);
     enum status (*assignment)(struct backend *b, const struct uuid *id, struct arena *a, struct str *out);
     struct str (*topic_name)(struct backend *b, const struct uuid *id, struct arena *a);
+    bool (*topic_number)(struct backend *b, struct str name, uint32_t *out);
+    const char *(*own_user)(struct backend *b);
     bool (*group_has_offsets)(struct backend *b, struct str group);
     struct backend_group_settings (*group_settings)(struct backend *b, struct str group);
     enum status (*configured_groups)(struct backend *b, struct arena *a, struct str **out,
@@ -554,6 +556,14 @@ static inline enum status backend_assignment(struct backend *b, const struct uui
 /* For reports: the name of a topic that a call has used, in the arena. Checks no permission. Null: not known. */
 static inline struct str backend_topic_name(struct backend *b, const struct uuid *id, struct arena *a) {
     return b->ops->topic_name ? b->ops->topic_name(b, id, a) : STR_NULL;
+}
+/* The same for topic_id of access_may, on the loop of that call. False: the topic is missing or not known. */
+static inline bool backend_topic_number(struct backend *b, struct str name, uint32_t *out) {
+    return b->ops->topic_number && b->ops->topic_number(b, name, out);
+}
+/* The name of the gateway's own Iggy user; NULL: another backend. */
+static inline const char *backend_own_user(struct backend *b) {
+    return b->ops->own_user ? b->ops->own_user(b) : NULL;
 }
 /* Whether a group has committed offsets. Only if ops->group_has_offsets is set. */
 static inline bool backend_group_has_offsets(struct backend *b, struct str group) {

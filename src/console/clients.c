@@ -77,11 +77,16 @@ static json_t *error_show(struct visit *v, const struct client_error *e) {
     if (!e)
         return json_null();
 
+    /* The reason is about ACLs, so it needs the right to list all of them. The Iggy backend has no ACLs. */
     const bool sees = sees_subject(v, e->topic, e->group);
+    const bool sees_reason = e->reason[0] && (v->iggy || visit_may(v, RIGHT_READ_USERS, STR_NULL));
+    char cause[sizeof e->cause + sizeof e->reason];
+    snprintf(cause, sizeof cause, "%s%s%s", e->cause, sees_reason ? " " : "", sees_reason ? e->reason : "");
+
     return SHOWN_OBJECT({"at", shown_count(e->wall_ms)}, {"api", known_if(true, e->api)},
                         {"error", known_if(true, e->name)}, {"is_refusal", json_boolean(e->is_refusal)},
                         {"topic", known_if(sees, e->topic)}, {"group", known_if(sees, e->group)},
-                        {"cause", known_if(sees, e->cause)}, {"setting", known_if(sees, e->setting)});
+                        {"cause", known_if(sees, cause)}, {"setting", known_if(sees, e->setting)});
 }
 
 static struct shown_field load_show(const struct client_view *c, enum client_load kind) {

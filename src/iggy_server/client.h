@@ -73,6 +73,11 @@ void command_evict(struct command *cmd, uint8_t reason);
 enum status eviction_write(const struct iggy_server *s, const struct iggy_u128 *client_id, uint8_t reason,
                            struct wbuf *out) MUST_USE;
 
+/* ---- unauthorized.c ---- */
+
+/* Logs which permission the command's user lacks; the same line at most once a minute. Any thread. */
+void command_log_unauthorized(const struct command *cmd);
+
 /* ---- login.c ---- */
 
 void command_log_in(struct command *cmd);       /* Register */

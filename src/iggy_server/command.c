@@ -12,7 +12,7 @@
 #include "iggy_server/groups.h"
 #include "net/loop.h"
 
-#define ROOM_BYTES        2048 /* of a command and the beginning of its arena */
+#define ROOM_BYTES        2352 /* of a command and the beginning of its arena */
 #define DECODED_BYTES_MIN ((size_t)1 << 20)
 #define DECODED_FACTOR    4 /* a decoded body takes at most 4 times the frame and 1 MiB */
 #define HANDLED_BYTES_MIN ((size_t)64 << 20)
@@ -232,6 +232,8 @@ void command_refuse(struct command *cmd, uint32_t code) {
     bool in_result = command_plane(cmd) == IGGY_PLANE_METADATA &&
                      iggy_operation_has_result(cmd->type->reply_operation) && !is_found_early(code);
     log_refused(cmd, code);
+    if (code == IGGY_ERR_UNAUTHORIZED)
+        command_log_unauthorized(cmd);
     command_respond(cmd, in_result ? &(struct response){.result = code} : &(struct response){.status = code});
 }
 

@@ -53,6 +53,11 @@ struct command {
     bool final;   /* for dedup_end */
     bool has_confirmation;
     struct iggy_confirmation confirmation; /* of a send */
+
+    /* The last question that command_verdict has not allowed, for the log. Its name is in refused_name. */
+    bool has_refused;
+    struct question refused;
+    char refused_name[ACL_TEXT_BYTES_MAX + 1];
 };
 
 /*

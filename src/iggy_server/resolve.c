@@ -1,5 +1,6 @@
 /* Finds what the identifiers of a command name, checks permissions, and chooses error codes for statuses. */
 #include "base/le.h"
+#include "base/utf8.h"
 #include "iggy_server/client.h"
 
 uint32_t command_find_stream(struct command *cmd, const struct iggy_identifier *id, struct stream_info *out) {
@@ -22,9 +23,18 @@ uint32_t command_find_topic(struct command *cmd, const struct iggy_identifier *s
 }
 
 enum verdict command_verdict(struct command *cmd, struct question q) {
+    const struct str name = q.name;
     if (q.stream_id != backend_stream_id(cmd->server->settings.backend))
         q.name = STR_NULL;
-    return users_decide(cmd->server->users, cmd->user_id, cmd->client->host, &q);
+
+    const enum verdict verdict = users_decide(cmd->server->users, cmd->user_id, cmd->client->host, &q);
+    if (verdict != VERDICT_ALLOWED) {
+        utf8_copy(name, cmd->refused_name, sizeof cmd->refused_name);
+        cmd->refused = q;
+        cmd->refused.name = q.name.len < 0 ? STR_NULL : str_of(cmd->refused_name);
+        cmd->has_refused = true;
+    }
+    return verdict;
 }
 
 uint32_t command_allowed(struct command *cmd, enum user_action action, uint32_t stream_id) {

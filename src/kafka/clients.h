@@ -10,6 +10,7 @@
 #define CLIENTS_DISCONNECTED_MAX 1000 /* beyond this, the client that disconnected first is removed */
 #define CLIENT_RATE_STEP_MS      5000 /* rates are measured over the current step and the one before */
 #define CLIENT_ERROR_TEXT_BYTES  256
+#define CLIENT_REASON_BYTES      400
 
 struct client_table;
 struct client_entry;
@@ -29,7 +30,8 @@ struct client_error {
     int64_t wall_ms;
     const char *api, *name, *setting; /* name: of the error code; NULL: the connection was closed instead */
     char topic[CLIENT_ERROR_TEXT_BYTES], group[CLIENT_ERROR_TEXT_BYTES], cause[CLIENT_ERROR_TEXT_BYTES];
-    bool is_refusal; /* neither a retry nor the client's library cures it */
+    char reason[CLIENT_REASON_BYTES]; /* of a failed authorization; can quote an ACL of another user */
+    bool is_refusal;                  /* neither a retry nor the client's library cures it */
 };
 
 /* A copy of a client's state. */

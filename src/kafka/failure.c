@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/utf8.h"
+#include "kafka/failure_access.h"
 #include "kafka/failure_rules.h"
 #include "kafka/session.h"
 
@@ -69,13 +70,17 @@ static struct failure_subject subject_within(struct failure_subject s, struct me
 
 /* ---- one error ---- */
 
-static void failure_log(const struct request *r, const struct client_error *e, bool is_warning) {
+/* own_user: the gateway's Iggy user, if Iggy has refused it; otherwise NULL. */
+static void failure_log(const struct request *r, const struct client_error *e, const char *own_user) {
+    const bool is_warning = e->is_refusal;
+
     /* One window for each level, so that the lines of an outage leave room for warnings. */
     static struct log_window windows[] = {LOG_WINDOW_INIT, LOG_WINDOW_INIT};
     const enum log_level level = is_warning ? LOG_WARN : LOG_INFO;
     const struct session *s = r->session;
     const uint32_t kind = log_key(log_key(0, str_of(e->api)), str_of(e->name));
-    const uint32_t subject = log_key(log_key(0, str_of(e->topic)), str_of(e->group));
+    const uint32_t user = log_key(log_key(0, str_of(s->login.user.name)), str_of(e->reason));
+    const uint32_t subject = log_key(log_key(user, str_of(e->topic)), str_of(e->group));
 
     int64_t suppressed = 0;
     if (!log_enabled(level) ||
@@ -87,6 +92,8 @@ static void failure_log(const struct request *r, const struct client_error *e, b
         LNAME("group", str_of(e->group)),
         LNAME("topic", str_of(e->topic)),
         LNAME("cause", str_of(e->cause)),
+        {.key = "reason", .kind = LOG_FIELD_CLIENT, .number = sizeof e->reason, .text = str_of(e->reason)},
+        LNAME("gateway_user", str_of(own_user ? own_user : "")),
         LTEXT("setting", e->setting ? e->setting : ""),
     };
     struct log_field fields[COUNT_OF(optional) + 6] = {LNAME("client", str_of(s->name)),
@@ -154,13 +161,16 @@ static void failure_report(struct failure_walk *w, const int16_t *code, struct s
     utf8_copy(message.len <= 0 && rule.cause ? str_of(rule.cause) : message, e.cause, sizeof e.cause);
     utf8_copy(subject->group, e.group, sizeof e.group);
     error_set_topic(&e, r, subject);
+    if (has_details && details->topic.len > 0)
+        utf8_copy(details->topic, e.topic, sizeof e.topic);
+    const char *own_user = failure_explain_access(r, *code, subject->group, &e);
 
     /* missing_warn has written the line. The error code of a missing feature often misleads. */
     if (walk_takes_missing(w, *code, subject))
-        snprintf(e.cause, sizeof e.cause, "This broker lacks %s: %s.", missing_name(r->missing),
+        snprintf(e.cause, sizeof e.cause, "This broker does not support %s: %s.", missing_name(r->missing),
                  missing_solution(r->missing));
     else if (rule.severity >= SEVERITY_INFO)
-        failure_log(r, &e, e.is_refusal);
+        failure_log(r, &e, own_user);
 
     r->is_reported |= e.is_refusal;
     session_note_error(r->session, &e);

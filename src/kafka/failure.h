@@ -15,6 +15,8 @@ struct failure_details {
     struct str cause;    /* empty: the response's error_message, or a general text */
     const char *setting; /* static; the one that refuses the request; NULL: not known */
     struct str group;    /* of failure_keep_group */
+    struct str topic;    /* empty: the one that the response names */
+    bool creates_topics; /* a Metadata request that creates its missing topics */
 };
 
 /* On the handler's loop, as is the next function. response: a struct of the API's response schema. */

@@ -2,6 +2,7 @@
 
 #include "access/access.h"
 #include "base/logging.h"
+#include "base/utf8.h"
 #include "kafka/request.h"
 
 /* The error codes while the user's permissions are not known. Clients try again. */
@@ -48,6 +49,11 @@ static bool group_is_foreign(const struct request *r, struct str group) {
     return !own;
 }
 
+/* Whether the group needs the right to manage topics where no ACL decides. Otherwise a consumer may use it. */
+static bool group_needs_manager(const struct request *r, enum user_action action, struct str group) {
+    return action == ACTION_DELETE_GROUP || action == ACTION_CONFIGURE_GROUP || group_is_foreign(r, group);
+}
+
 /* Where no ACL of groups decides, the rights on topics do (D13-31). */
 static enum status group_may(const struct request *r, enum user_action action, struct str group) {
     enum verdict verdict = access_verdict(r->user, &(struct question){.action = action, .name = group});
@@ -56,8 +62,7 @@ static enum status group_may(const struct request *r, enum user_action action, s
     if (r->user->id == ACCESS_NO_USER)
         return ST_DENIED;
 
-    const bool manages = action == ACTION_DELETE_GROUP || action == ACTION_CONFIGURE_GROUP;
-    if (!manages && !group_is_foreign(r, group))
+    if (!group_needs_manager(r, action, group))
         return may(r, ACTION_POLL, ACCESS_ANY_TOPIC, ALL_TOPICS);
 
     /* A consumer is refused here first. Lists only leave the group out. */
@@ -85,6 +90,46 @@ enum status right_of_user(struct kafka *k, const struct access_user *user, enum 
                           struct str name) {
     const int16_t code = right_refusal(&(struct request){.kafka = k, .user = user}, right, name);
     return !code ? ST_OK : code == rights[right].denied ? ST_DENIED : ST_UNAVAILABLE;
+}
+
+/* The second half of group_may: the reason is a missing right on topics. */
+static void group_explain(const struct request *r, const struct question *q, struct explanation *e) {
+    const bool needs_manager = group_needs_manager(r, q->action, q->name);
+    const struct question instead = {.action = needs_manager ? ACTION_MANAGE_TOPIC : ACTION_POLL,
+                                     .name = ALL_TOPICS};
+    struct explanation topics;
+    access_explain(r->user, &instead, &topics);
+
+    const bool is_foreign = needs_manager && !group_needs_manager(r, q->action, STR_NULL);
+    const char *owner = is_foreign
+                            ? "With IGGY_KAFKA_GROUP_OWNERS=prefix the group is not this user's: begin "
+                              "its id with the user's name and a dot. "
+                            : "";
+    const char *rule = !request_has_acls(r) ? ""
+                       : needs_manager      ? "Without an ACL for the group, it needs All on all topics. "
+                                            : "Without an ACL for the group, it needs Read on some topic. ";
+
+    const int used = snprintf(e->reason, sizeof e->reason, "%s%s", owner, rule);
+    assert(used >= 0 && (size_t)used < sizeof e->reason);
+    utf8_copy(str_of(topics.reason), e->reason + used, sizeof e->reason - (size_t)used);
+}
+
+bool right_explain(const struct request *r, enum right right, struct str name, struct explanation *out) {
+    assert(right > RIGHT_EACH_RESOURCE);
+    if (right_of_user(r->kafka, r->user, right, name) != ST_DENIED)
+        return false;
+
+    /* Nearly every producer gets its id by the right to write, and not by IdempotentWrite. */
+    const struct question q = {.action = right == RIGHT_SEND ? ACTION_SEND : rights[right].action,
+                               .name = right == RIGHT_SEND ? ALL_TOPICS : name};
+    access_explain(r->user, &q, out);
+    if (right == RIGHT_SEND)
+        snprintf(out->need, sizeof out->need, "Write on some topic");
+
+    if (rights[right].denied == KERR_GROUP_AUTHORIZATION_FAILED && !out->is_final &&
+        r->user->id != ACCESS_NO_USER)
+        group_explain(r, &q, out);
+    return true;
 }
 
 int16_t request_refusal(const struct request *r, struct str name) {

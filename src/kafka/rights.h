@@ -9,6 +9,7 @@
 
 struct access_user;
 struct backend_topic;
+struct explanation;
 struct kafka;
 struct request;
 
@@ -42,6 +43,9 @@ int16_t right_refusal(const struct request *r, enum right right, struct str name
 /* The same decision without a request, for the console. Statuses as access_ask. */
 enum status right_of_user(struct kafka *k, const struct access_user *user, enum right right,
                           struct str name) MUST_USE;
+
+/* Why right_refusal refuses the request's user. False: it does not, and `out` is not set. */
+bool right_explain(const struct request *r, enum right right, struct str name, struct explanation *out);
 
 /* Whether ACLs decide about the request: the client is a user of the embedded log. */
 bool request_has_acls(const struct request *r);

@@ -8,7 +8,7 @@
 
 /* Texts are cut and terminated; "": not known. Clients choose some of them, so they may not be UTF-8. */
 struct refused_client {
-    char peer[48], client[160], user[64], topic[256], group[256], reason[320];
+    char peer[48], client[160], user[64], topic[256], group[256], reason[704];
     const char *error, *setting; /* static, or NULL; error: the name of a Kafka error code */
     int64_t wall_ms;             /* of the latest refusal */
     int64_t count; /* of refusals of this client and subject, with this error or else this reason */

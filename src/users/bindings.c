@@ -267,6 +267,8 @@ static void match_add(struct acl_match *match, const struct acl *acl) {
     uint32_t operations = acl->operation == ACL_ALL ? UINT32_MAX : 1U << acl->operation;
     if (acl->permission == ACL_DENY) {
         match->denied |= operations;
+        if (operations & match->sought)
+            match->denial = acl;
         return;
     }
 
@@ -286,8 +288,10 @@ static int32_t match_name(struct acl_match *match, struct binding_cursor *c) {
     cursor_seek(c, (struct acl_network){.bits = 0});
 
     const struct str before = c->at > 0 ? row_at(c->rows, c->at - 1)->acl.name : STR("");
-    match->is_named |= str_equal(before, name) ||
-                       (c->at < c->rows->count && str_equal(row_at(c->rows, c->at)->acl.name, name));
+    if (str_equal(before, name))
+        match->naming = &row_at(c->rows, c->at - 1)->acl;
+    else if (c->at < c->rows->count && str_equal(row_at(c->rows, c->at)->acl.name, name))
+        match->naming = &row_at(c->rows, c->at)->acl;
     for (const struct acl *acl = cursor_next(c); acl; acl = cursor_next(c))
         match_add(match, acl);
 
@@ -317,22 +321,29 @@ static void match_kind(struct acl_match *match, const struct bindings *set, cons
 
 /* The ACLs that cover every name of a pattern of this kind. */
 static struct acl_match match_pattern(const struct bindings *set, const struct acl_client *client,
-                                      int8_t resource, enum name_kind kind, struct str name) {
-    struct acl_match match = {0};
+                                      int8_t resource, enum name_kind kind, struct str name,
+                                      uint32_t sought) {
+    struct acl_match match = {.sought = sought};
     match_kind(&match, set, client, resource, NAME_WILDCARD, STR("*"));
-    match.is_named = false;
+    match.naming = NULL;
 
     if (kind != NAME_WILDCARD)
         match_kind(&match, set, client, resource, NAME_PREFIX, name);
     if (kind == NAME_LITERAL)
         match_kind(&match, set, client, resource, NAME_LITERAL, name);
+    match.is_named = match.naming != NULL;
     return match;
 }
 
 struct acl_match bindings_match(const struct bindings *set, const struct acl_client *client, int8_t resource,
                                 struct str name) {
+    return bindings_find_denial(set, client, resource, name, 0);
+}
+
+struct acl_match bindings_find_denial(const struct bindings *set, const struct acl_client *client,
+                                      int8_t resource, struct str name, uint32_t operations) {
     assert(client->user.len > 0 && name.len >= 0);
-    return match_pattern(set, client, resource, NAME_LITERAL, name);
+    return match_pattern(set, client, resource, NAME_LITERAL, name, operations);
 }
 
 bool bindings_allow_some_topic(const struct bindings *set, const struct acl_client *client,
@@ -353,7 +364,7 @@ bool bindings_allow_some_topic(const struct bindings *set, const struct acl_clie
         c.key.acl.operation = grants[i].operation;
         cursor_seek(&c, (struct acl_network){.bits = 0});
         for (const struct acl *acl = cursor_next(&c); acl; acl = cursor_next(&c))
-            if (!(match_pattern(set, client, ACL_TOPIC, kind_of(acl), acl->name).denied & 1U << operation))
+            if (!(match_pattern(set, client, ACL_TOPIC, kind_of(acl), acl->name, 0).denied & 1U << operation))
                 return true;
     }
     return false;

@@ -54,11 +54,20 @@ struct acl_client {
 struct acl_match {
     uint32_t allowed, denied; /* sets of operations; `allowed` has Kafka's implied ones too */
     bool is_named;            /* by a literal or prefixed ACL of any principal */
+
+    /* For explanations. The ACLs are borrowed until the set changes; NULL: none. */
+    uint32_t sought;          /* a set of operations */
+    const struct acl *denial; /* denies one of `sought` */
+    const struct acl *naming; /* makes is_named true */
 };
 
 /* An empty name matches only the ACLs for "*". */
 struct acl_match bindings_match(const struct bindings *set, const struct acl_client *client, int8_t resource,
                                 struct str name);
+
+/* The same, and finds an ACL that denies one of a set of operations. */
+struct acl_match bindings_find_denial(const struct bindings *set, const struct acl_client *client,
+                                      int8_t resource, struct str name, uint32_t operations);
 
 /* Whether an ACL allows ACL_READ or ACL_WRITE on some name of a topic for which no ACL denies it. */
 bool bindings_allow_some_topic(const struct bindings *set, const struct acl_client *client, int8_t operation);

@@ -64,6 +64,12 @@ enum user_action action_in_iggy(enum user_action action) {
     return rules[action].in_iggy;
 }
 
+struct action_needs decision_needs(enum user_action action) {
+    assert(action < ACTIONS);
+    const struct action_rule *rule = &rules[action];
+    return (struct action_needs){rule->resource, rule->needs, rule->needs | rule->reveals};
+}
+
 static struct acl_match match_of(const struct decision_facts *f, int8_t resource, struct str name) {
     if (resource == ACL_CLUSTER)
         name = STR(ACL_CLUSTER_NAME);

@@ -17,6 +17,14 @@ struct decision_facts {
     void *topics;
 };
 
+/* The ACLs that decide about an action. */
+struct action_needs {
+    int8_t resource;     /* 0: no ACL is about the action */
+    uint32_t operations; /* ACLs must allow all of these */
+    uint32_t refusing;   /* the denial of one of these refuses */
+};
+struct action_needs decision_needs(enum user_action action);
+
 /* A matching denial refuses. Otherwise a matching ACL or an Iggy permission allows. */
 enum verdict decision_of(const struct decision_facts *facts, const struct question *q);
 #endif

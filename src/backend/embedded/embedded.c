@@ -31,6 +31,16 @@ static struct str embedded_topic_name(struct backend *b, const struct uuid *id, 
     return name;
 }
 
+static bool embedded_topic_number(struct backend *b, struct str name, uint32_t *out) {
+    struct topic *t = store_topic_find(embedded_of(b)->store, embedded_of(b)->stream, name);
+    if (!t)
+        return false;
+
+    *out = topic_info(t)->topic_id;
+    topic_unref(t);
+    return true;
+}
+
 static const struct backend_ops embedded_ops = {
     .name = "embedded",
     .controller = true,
@@ -51,6 +61,7 @@ static const struct backend_ops embedded_ops = {
     .committed = embedded_committed,
     .groups = embedded_groups,
     .topic_name = embedded_topic_name,
+    .topic_number = embedded_topic_number,
     .group_has_offsets = embedded_group_has_offsets,
     .configure_groups = embedded_configure_groups,
     .group_settings = embedded_group_settings,

@@ -55,6 +55,10 @@ static uint32_t iggy_stream_id_of(struct backend *b, struct str topic) {
     return topic_map_stream_number(map, place.stream);
 }
 
+static const char *iggy_own_user(struct backend *b) {
+    return bridge_of(b)->settings.username;
+}
+
 static const char *iggy_protocol(struct backend *b) {
     return protocol_has_producers(iggy_cluster_version(bridge_of(b)->settings.cluster)) ? "0.12" : "0.11";
 }
@@ -89,6 +93,8 @@ static const struct backend_ops iggy_ops = {
     .stream_id_of = iggy_stream_id_of,
     .iggy_protocol = iggy_protocol,
     .topic_name = metadata_topic_name,
+    .topic_number = metadata_topic_number,
+    .own_user = iggy_own_user,
     .distance = iggy_distance_op,
 };
 

@@ -117,7 +117,7 @@ void command_get_partitions(struct command *cmd) {
 
 /* SDKs of 0.12 ask for the route before they poll and send, so each of these permissions is sufficient. */
 void command_get_partition_route(struct command *cmd) {
-    static const enum user_action sufficient[] = {ACTION_SHOW_TOPIC, ACTION_POLL, ACTION_SEND};
+    static const enum user_action sufficient[] = {ACTION_POLL, ACTION_SEND, ACTION_SHOW_TOPIC};
     const struct iggy_get_partition_route_req *in = get_partition_route_in(cmd);
     struct iggy_get_partition_route_res answer = {.incarnation = 0};
     uint32_t code = command_find_topic(cmd, &in->stream, &in->topic);

@@ -283,6 +283,7 @@ void metadata_handle(struct request *r) {
     if (settings->auto_create_topics && in->allow_auto_topic_creation) {
         int32_t created_max = ADMIN_REQUEST_PARTITIONS_MAX / settings->partitions_default;
         m->topics.create_max = created_max < CREATED_MAX ? created_max : CREATED_MAX;
+        r->failure.creates_topics = m->topics.create_max > 0;
     }
     parts_fill(m);
     op_init(&m->topics.op, r->loop, metadata_on_topics);

@@ -184,6 +184,7 @@ static void heartbeat_on_topics(struct op *op) {
     struct consumer_beating *b = container_of(op, struct consumer_beating, topics.op);
     for (int32_t i = 0; i < b->topics.parts_count; i++)
         if (b->topics.parts[i].status == ST_DENIED) {
+            b->request->failure.topic = arena_text(&b->request->arena, b->topics.parts[i].topic);
             heartbeat_refuse(b->request, KERR_TOPIC_AUTHORIZATION_FAILED, STR_NULL);
             return;
         }

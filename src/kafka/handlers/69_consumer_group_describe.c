@@ -159,8 +159,11 @@ static int16_t topics_refusal(const struct consumer_describing *d,
     for (int32_t i = names_shown(group, d->names); i-- > 0;) {
         const struct backend_topics_part *part = search_find(
             &d->names[i], d->topics.parts, (size_t)d->topics.parts_count, sizeof *part, compare_str);
-        if (part && part->status == ST_DENIED)
+        if (part && part->status == ST_DENIED) {
+            d->request->failure.code = &group->error_code;
+            d->request->failure.topic = part->topic;
             return KERR_TOPIC_AUTHORIZATION_FAILED;
+        }
         if (part && part->status && part->status != ST_NOT_FOUND && part->status != ST_BAD_NAME)
             return KERR_COORDINATOR_LOAD_IN_PROGRESS; /* the right is not known; clients try again */
     }

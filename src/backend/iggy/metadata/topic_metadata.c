@@ -403,6 +403,14 @@ struct str metadata_topic_name(struct backend *b, const struct uuid *id, struct 
     return m ? arena_text(a, m->name) : STR_NULL;
 }
 
+/* Not from the dropped metadata, whose topic may be deleted. */
+bool metadata_topic_number(struct backend *b, struct str name, uint32_t *out) {
+    const struct topic_metadata *m = metadata_cached(bridge_here(bridge_of(b)), name, NULL);
+    if (m)
+        *out = m->facts.topic_id;
+    return m != NULL;
+}
+
 static void loop_invalidate(struct bridge_loop *l, struct str name, int32_t ignored) {
     struct entry *e = entry_find(l->metadata, name, NULL);
     (void)ignored;

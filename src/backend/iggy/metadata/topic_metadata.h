@@ -70,6 +70,7 @@ struct topic_metadata *metadata_cached(struct bridge_loop *l, struct str name, c
 
 /* backend_topic_name. An error often invalidates the metadata, so the cache keeps its name for a while. */
 struct str metadata_topic_name(struct backend *b, const struct uuid *id, struct arena *a);
+bool metadata_topic_number(struct backend *b, struct str name, uint32_t *out); /* backend_topic_number */
 
 /* The average size of a message, or a guess if there is none. */
 int64_t metadata_message_bytes(const struct partition_metadata *p);
