@@ -40,7 +40,7 @@ def test_restricted_users_are_enough_for_the_production_setup(link, reader, tmp_
         printed = "".join(map(reader.do, SETUP))
         assert "IGGY_KAFKA_IGGY_USERNAME=gateway " in printed
         assert "IGGY_KAFKA_MAX_CONCURRENT_AUTHENTICATIONS=1 " in printed
-        assert printed.endswith("authenticated\nready\n"), reader.logs()
+        assert printed.endswith("authenticated\nProcessed a total of 1 messages\nready\n"), reader.logs()
 
         *_, listed = (reader.do(without_prompt(line)) for line in quoted_under(PAGE, "Permissions", PROGRAM))
         assert listed.endswith("shop\n       global: read_servers,poll_messages,send_messages\n")
