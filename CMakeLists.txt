@@ -130,7 +130,7 @@ module(iggy_client igk_iggy igk_net PkgConfig::openssl)
 module(store igk_base PkgConfig::sqlite3 PkgConfig::libxxhash)
 module(users igk_store igk_iggy PkgConfig::libargon2 PkgConfig::openssl)
 module(access igk_users igk_iggy_client igk_mapping igk_net PkgConfig::libxxhash)
-add_library(igk_backend STATIC src/backend/sequence_gaps.c src/backend/topic_settings.c)
+add_library(igk_backend STATIC src/backend/sequence_gaps.c src/backend/stream_report.c src/backend/topic_settings.c)
 target_link_libraries(igk_backend PUBLIC igk_wire PkgConfig::libxxhash)
 # backend.h has struct members without a name, as the Linux kernel has
 target_compile_options(igk_backend PUBLIC $<$<COMPILE_LANGUAGE:C>:-fms-extensions>
@@ -141,7 +141,7 @@ module(backend/iggy igk_backend igk_access igk_cluster igk_iggy_client igk_mappi
 module(kafka igk_oauth igk_backend igk_access igk_coordinator igk_wire igk_net PkgConfig::libxxhash PkgConfig::openssl PkgConfig::re2)
 module(iggy_server igk_access igk_backend_embedded igk_users igk_store igk_iggy igk_net)
 include(cmake/console_page.cmake)
-module(console igk_console_page igk_http igk_kafka PkgConfig::jansson)
+module(console igk_console_page igk_http igk_kafka igk_mapping PkgConfig::jansson)
 module(properties igk_backend)
 module(config igk_properties igk_kafka igk_backend_embedded igk_backend_iggy)
 module(app igk_config igk_console igk_access igk_http igk_kafka igk_iggy_server igk_users igk_backend_embedded igk_backend_iggy igk_backend_stub igk_net)

@@ -5,6 +5,7 @@
 #include "access/access.h"
 #include "app/listen.h"
 #include "app/parts.h"
+#include "backend/embedded/embedded.h"
 #include "backend/iggy/iggy_backend.h"
 #include "base/address.h"
 #include "base/clock.h"
@@ -200,6 +201,9 @@ void monitor_serving(struct monitor *m, const struct parts *parts) {
             .kafka = parts->kafka,
             .surveys = &m->surveys,
             .iggy = m->config->backend == BACKEND_IGGY ? parts->iggy_cluster : NULL,
+            .topic_map =
+                m->config->backend == BACKEND_IGGY ? iggy_backend_chosen(parts->backend)->topic_map : NULL,
+            .stream = m->config->backend == BACKEND_EMBEDDED ? embedded_stream(parts->backend) : STR_NULL,
             .needs_login = config_checks_clients(m->config),
             .started_wall_ms = m->started_ms};
         console_start(m->console, &settings);

@@ -9,12 +9,15 @@ struct console;
 struct iggy_cluster;
 struct kafka;
 struct surveys;
+struct topic_map;
 
 struct console_settings {
     struct kafka *kafka; /* borrowed until console_stop, as the next two */
     struct surveys *surveys;
-    struct iggy_cluster *iggy; /* NULL: this is no bridge */
-    bool needs_login;          /* also for local requests (http.h) */
+    struct iggy_cluster *iggy;         /* NULL: this is no bridge */
+    const struct topic_map *topic_map; /* borrowed; NULL: this is no bridge */
+    struct str stream; /* borrowed; of all topics, without a topic_map. Length 0: the backend has none */
+    bool needs_login;  /* also for local requests (http.h) */
     int64_t started_wall_ms;
 };
 

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "console/groups.h"
 #include "kafka/configs/configs.h"
+#include "mapping/topic_map.h"
 
 #define READERS_MAX      100
 #define LISTED_SETTINGS  3
@@ -18,7 +19,19 @@ struct topic_item {
     int64_t size_bytes, groups_count;     /* -1: hidden, or not known */
     int64_t rank;                         /* the greatest comes first */
     struct str settings[LISTED_SETTINGS]; /* as listed_settings; len -1: hidden, or not known */
+    struct iggy_place place;              /* len -1: hidden */
 };
+
+/* The Iggy topic behind a Kafka topic. Only a user who may read the stream gets its name. */
+static struct iggy_place place_of(struct visit *v, const struct backend_topic_usage *t) {
+    struct iggy_place place = {v->stream, t->name};
+    if (v->topic_map)
+        topic_map_find(v->topic_map, t->name, &place);
+
+    const struct question reads_stream = {ACTION_READ_STREAM, t->stream_id, ACCESS_NO_TOPIC, STR_NULL};
+    return place.stream.len > 0 && visit_may_ask(v, &reads_stream) ? place
+                                                                   : (struct iggy_place){STR_NULL, STR_NULL};
+}
 
 static int compare_rank(const void *left, const void *right) {
     const struct topic_item *a = left, *b = right;
@@ -32,7 +45,8 @@ static json_t *topic_show(const void *rows, int64_t index) {
         {"name", shown_name(row->usage->name)}, {"partitions", shown_count(row->usage->partitions_count)},
         {"records", shown_exact(row->usage->records)}, {"size_bytes", shown_count(row->size_bytes)},
         {"groups", shown_count(row->groups_count)}, {"cleanup_policy", shown_name(row->settings[0])},
-        {"retention_ms", shown_name(row->settings[1])}, {"retention_bytes", shown_name(row->settings[2])});
+        {"retention_ms", shown_name(row->settings[1])}, {"retention_bytes", shown_name(row->settings[2])},
+        {"stream", shown_name(row->place.stream)});
 }
 
 /* Looks up the settings of the shown topics, as the user. The list is useful also if that fails. */
@@ -81,7 +95,8 @@ json_t *route_topics(struct visit *v) {
         if (!query_matches(q, t->name) || !visit_sees(v, t))
             continue;
 
-        struct topic_item row = {t, sees_sizes ? t->size_bytes : -1, -1, 0, {STR_NULL, STR_NULL, STR_NULL}};
+        struct topic_item row = {t, sees_sizes ? t->size_bytes : -1, -1,
+                                 0, {STR_NULL, STR_NULL, STR_NULL},  place_of(v, t)};
         if (readers) {
             const struct backend_topic_usage *read = usage_find(&groups->usage, t->name);
             row.groups_count = read ? readers[read - groups->usage.topics] : 0;
@@ -176,10 +191,12 @@ json_t *route_topic(struct visit *v) {
         .usage = t, .size_bytes = visit_may(v, RIGHT_READ_SERVER, STR_NULL) ? t->size_bytes : -1};
     const bool may_read =
         visit_may_ask(v, &(struct question){ACTION_POLL, t->stream_id, t->topic_id, t->name});
+    const struct iggy_place place = place_of(v, t);
     json_t *settings = settings_show(v), *readers = readers_show(v);
     return SHOWN_OBJECT(
         {"taken_at", visit_taken_at(v)}, {"name", shown_name(t->name)}, {"records", shown_exact(t->records)},
         {"size_bytes", shown_count(row.size_bytes)}, {"may_read", json_boolean(may_read)},
-        {"settings", settings}, {"groups", readers}, {"gateways", visit_gateways(v)},
+        {"stream", shown_name(place.stream)}, {"iggy_topic", shown_name(place.topic)}, {"settings", settings},
+        {"groups", readers}, {"gateways", visit_gateways(v)},
         {"partitions", shown_list(partition_show, &row, t->partitions_count, q->skip, q->limit)});
 }

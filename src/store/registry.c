@@ -6,6 +6,7 @@
 
 #include "base/search.h"
 #include "store/store_impl.h"
+#include "store/store_namesakes.h"
 
 void registry_init(struct registry *r) {
     *r = (struct registry){0};
@@ -255,6 +256,29 @@ void registry_show(struct registry *r, struct topic_name *n) {
 
 static struct topic *hold_if_shown(struct topic *t) {
     return t && !atomic_load(&t->name)->hidden ? topic_ref(t) : NULL;
+}
+
+bool store_stream_with_topic(struct store *store, struct str except, struct str topic,
+                             struct stream_info *out) {
+    struct registry *r = &store->registry;
+    uint32_t ids[STORE_NAMESAKE_STREAMS_MAX];
+    size_t count = 0;
+
+    pthread_rwlock_rdlock(&r->lock);
+    const struct stream *own = stream_named(r, except);
+    for (const struct stream *s = r->streams; s && count < COUNT_OF(ids); s = s->by_id.next)
+        if (s != own)
+            ids[count++] = s->id;
+    pthread_rwlock_unlock(&r->lock);
+
+    for (size_t i = 0; i < count; i++) {
+        struct topic *t = store_topic_in(store, ids[i], topic);
+        const bool is_found = t && store_stream_by_id(store, ids[i], out);
+        topic_unref(t);
+        if (is_found)
+            return true;
+    }
+    return false;
 }
 
 struct topic *store_topic_in(struct store *s, uint32_t stream_id, struct str name) {

@@ -7,6 +7,7 @@
 
 #include "backend/embedded/append_time.h"
 #include "backend/embedded/embedded_impl.h"
+#include "backend/embedded/namesakes.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -167,6 +168,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
         st = stored_groups_load(b);
     if (st)
         goto fail;
+    namesakes_announce(b->store, b->stream);
     size_t id_bytes = strlen(b->cluster_id);
     memcpy(b->cluster.b, b->cluster_id, id_bytes < sizeof b->cluster.b ? id_bytes : sizeof b->cluster.b);
     *out = &b->base;

@@ -1,5 +1,6 @@
 /* Calls about topics. Changes run in the work pool, one topic after the other. */
 #include "backend/embedded/embedded_impl.h"
+#include "backend/embedded/namesakes.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "mapping/topic_map.h"
@@ -55,7 +56,11 @@ static bool topic_find(struct embedded *b, struct backend_topics *call, struct b
     if (t)
         part->status = topic_describe(b, t, call, &part->found);
     topic_unref(t);
-    return part->status != ST_NOT_FOUND || part->must_exist || call->create_max == 0;
+
+    const bool is_final = part->status != ST_NOT_FOUND || part->must_exist || call->create_max == 0;
+    if (is_final && part->status == ST_NOT_FOUND)
+        namesakes_check(b->store, b->stream, part->topic, false);
+    return is_final;
 }
 
 static enum status topic_create(struct embedded *b, const struct store_topic_new *topic,
@@ -71,6 +76,7 @@ static enum status topic_create(struct embedded *b, const struct store_topic_new
     topic_unref(t);
     log_line(LOG_INFO, "store", "topic created", LSTR("topic", topic->name),
              LINT("partitions", topic->partitions_count));
+    namesakes_check(b->store, b->stream, topic->name, true);
     return ST_OK;
 }
 

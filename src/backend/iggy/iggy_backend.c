@@ -15,6 +15,7 @@
 #include "backend/iggy/metadata/ends.h"
 #include "backend/iggy/metadata/feed.h"
 #include "backend/iggy/metadata/listing.h"
+#include "backend/iggy/metadata/other_streams.h"
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/metrics.h"
 #include "backend/iggy/pages/page_cache.h"
@@ -203,6 +204,8 @@ static enum status bridge_build(struct bridge *b) {
     if (!st)
         st = turns_new(&b->turns);
     if (!st)
+        st = other_streams_new(&b->other_streams);
+    if (!st)
         st = group_renewal_new(&b->group_renewal);
     b->per_loop = mem_take_zeroed((size_t)b->settings.loops_count, sizeof *b->per_loop);
     if (!b->per_loop)
@@ -316,6 +319,7 @@ void iggy_backend_free(struct backend *backend) {
     page_cache_free(b->pages);
     seen_producers_free(b->seen_producers);
     turns_free(b->turns);
+    other_streams_free(b->other_streams);
     budget_free(b->decoding);
     budget_free(b->decoding_small);
     budget_free(b->answers);

@@ -10,6 +10,7 @@
 #include "backend/iggy/cluster_id.h"
 #include "backend/iggy/core/abilities.h"
 #include "backend/iggy/metadata/meta_topic.h"
+#include "backend/iggy/metadata/other_streams.h"
 #include "base/clock.h"
 #include "base/le.h"
 #include "base/logging.h"
@@ -311,6 +312,8 @@ enum status bridge_connect(struct bridge *b, char reason_out[512]) {
         find_epoch(&s);
     if (!st && settings->durability != DURABILITY_BUFFERED)
         warn_of_durability(&s);
+    if (!st)
+        other_streams_announce(b, &s.server, clock_ms() + CALL_MS / 3);
     blocking_close(&s.server);
 
     if (!st)

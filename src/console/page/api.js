@@ -27,8 +27,9 @@ import { queryText } from "./address.js";
  *
  * @typedef {{name: string, partitions: number, records: string, size_bytes: number | null,
  *     groups: number | null, cleanup_policy: string | null, retention_ms: string | null,
- *     retention_bytes: string | null}} TopicRow
+ *     retention_bytes: string | null, stream: string | null}} TopicRow
  * @typedef {{name: string, records: string, size_bytes: number | null, may_read: boolean,
+ *     stream: string | null, iggy_topic: string | null,
  *     settings: {name: string, value: string | null, is_default: boolean}[] | null,
  *     groups: List<GroupRow> | null, gateways: Gateway[],
  *     partitions: List<{partition: number, start: string | null, end: string | null,

@@ -64,6 +64,7 @@ export function topicList(title, advice, linkOf) {
                 barColumn(topics.items, (row) => row.size_bytes),
                 { title: "Cleanup", style: "wide", cell: (row) => row.cleanup_policy || UNKNOWN },
                 { title: "Retention", style: "wide", cell: retentionText },
+                { title: "Iggy stream", style: "name.wide", cell: (row) => row.stream ?? UNKNOWN },
             ]);
 
         return () => [
@@ -152,7 +153,10 @@ export async function topicView({ name, skip, settings }) {
     return () => [
         heading(
             topic.name,
-            link("All topics", "topics"),
+            [
+                link("All topics", "topics"),
+                topic.stream !== null && ` · Stored as ${topic.iggy_topic} in the Iggy stream ${topic.stream}`,
+            ],
             topic.may_read && el("a.button.primary", { href }, "Show records"),
         ),
         figures({

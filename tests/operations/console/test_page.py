@@ -153,6 +153,7 @@ def test_policies_schema_ids_and_a_partly_known_lag_are_shown(tab, backend):
 
         tab.open(server.http_address, "topics")
         tab.wait(cells(None, 0, 6, 7), [["kept", "delete", "no limit"], ["limited", "delete", "7 days or 1 GiB"]])
+        assert tab.run(cells(None, 8)) == [["kafka"], ["kafka"]]
         check_layouts(tab, f"{backend} policies")
 
         tab.open(server.http_address, "records?topic=kept&partition=0&record=0-0")

@@ -42,6 +42,7 @@ struct group_renewal;
 struct listings;
 struct external_offsets;
 struct offsets_topic;
+struct other_streams;
 struct page_cache;
 struct page_loop;
 struct producers;
@@ -71,6 +72,7 @@ struct bridge {
     struct turns *turns;                 /* owned; topics/turns.h */
     struct group_renewal *group_renewal; /* owned; settings/group_settings.h */
     struct offsets_topic *offsets_topic; /* owned; groups/offsets_topic.h */
+    struct other_streams *other_streams; /* owned; metadata/other_streams.h */
     struct bridge_loop *per_loop;        /* owned; settings.loops_count of them */
     struct loop_call closed;             /* ended by each loop that has closed its connections */
 };

@@ -6,6 +6,7 @@
  */
 #include "backend/iggy/topics/topics.h"
 #include "backend/iggy/metadata/listing.h"
+#include "backend/iggy/metadata/other_streams.h"
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/settings/settings_view.h"
 #include "net/loop.h"
@@ -70,8 +71,13 @@ static enum status topic_fill(struct topics_job *job, struct str name, const str
 }
 
 static void topics_end_one(struct topics_job *job) {
-    if (op_join_arrive(&job->join) && !create_missing(job))
-        op_complete(&job->call->op, ST_OK);
+    if (!op_join_arrive(&job->join) || create_missing(job))
+        return;
+
+    for (int32_t i = 0; i < job->call->parts_count; i++)
+        if (job->call->parts[i].status == ST_NOT_FOUND)
+            other_streams_check(job->loop, job->call->parts[i].topic, false);
+    op_complete(&job->call->op, ST_OK);
 }
 
 static void part_on_pause(struct call_pause *pause) {
