@@ -148,14 +148,17 @@ static int list_users(struct user_job *job) {
 /* ---- add ---- */
 
 static void print_how_to_grant(const struct user_job *job) {
+    printf("The user has no permissions. To let it produce to and consume from every topic, run this with\n"
+           "the same settings and --login options:\n"
+           "  iggy-gateway-kafka users grant \"%s\" --permissions send_messages,poll_messages\n",
+           job->name);
     if (job->config->backend != BACKEND_EMBEDDED) {
-        puts("Kafka clients log in with PLAIN. Grant rights with an Iggy client: the permissions\n"
-             "poll_messages to consume, and send_messages to produce.");
+        puts("Kafka clients authenticate with PLAIN.");
         return;
     }
 
     printf(
-        "To let the user produce and consume, run this with a login that may change ACLs:\n"
+        "For one topic, run this instead, as a user who may change ACLs:\n"
         "  iggy-gateway-kafka acls --bootstrap-server HOST:PORT --command-config admin.properties --add \\\n"
         "    --allow-principal \"User:%s\" --producer --consumer --topic TOPIC --group GROUP\n",
         job->name);
@@ -190,8 +193,11 @@ static int add_user(struct user_job *job) {
         permission_names_print(&in.permissions);
     else
         print_how_to_grant(job);
+
+    /* The running broker may have other settings than this command. */
     if (job->config->backend == BACKEND_EMBEDDED && !job->config->sasl_enabled)
-        puts("Kafka clients log in only if the server has --sasl-enabled, or a SASL listener.");
+        puts("Kafka clients use this password on listeners with SASL. If the broker has none, see "
+             "--sasl-enabled.");
     return 0;
 }
 

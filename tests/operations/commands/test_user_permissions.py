@@ -112,6 +112,14 @@ def test_a_change_reaches_a_connected_kafka_client(broker, operator, sdk):
     wait_until(lambda: write() == TOPIC_AUTHORIZATION_FAILED)
 
 
+def test_the_advice_of_add_lets_the_user_produce(broker, operator):
+    output = operator.run("add advised", password=PASSWORD)
+    operator.run(re.search(r"users (grant .*)", output)[1].replace('"', ""))
+
+    conn = log_in(broker.bootstrap, "advised")
+    wait_until(lambda: perr(produce(conn, [("orders", 0, batch([(None, b"v")]))]))["err"] == 0)
+
+
 def test_a_misspelled_permission_creates_no_user(operator, sdk):
     output = operator.run("add typo --permissions poll_messages,sned_messages", 2, password=PASSWORD)
     assert 'unknown permission "sned_messages"; did you mean send_messages?' in output
