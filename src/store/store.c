@@ -181,6 +181,8 @@ enum status store_files_remove(struct store *s, struct topic_number number, int3
         bool there = faccessat(s->env.dir_fd, path, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
         if (there)
             st = file_remove_tree(s->env.dir_fd, path);
+        else if (errno != ENOENT && errno != ENOTDIR)
+            st = file_status(errno);
         any |= there;
     }
     if (!st && any)
@@ -329,7 +331,7 @@ enum status store_open(const struct store_settings *settings, struct store **out
 /* Whether a power cut would leave the segments of a closed partition as they are. */
 static bool has_durable_files(const struct store *s, struct partition *p) {
     if (!partition_is_open(p))
-        return s->has_list || !file_exists(s->env.dir_fd, p->folder);
+        return s->has_list || file_find(s->env.dir_fd, p->folder) == ST_NOT_FOUND;
 
     return !p->merge_unfinished && partition_sync_removals(p);
 }

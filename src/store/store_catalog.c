@@ -129,7 +129,7 @@ static enum status prepare_folder(struct store *s, const struct start_findings *
 }
 
 bool store_check_pause(struct store *s) {
-    const bool is_paused = file_exists(s->env.dir_fd, STORE_PAUSE_FILE) || errno != ENOENT;
+    const bool is_paused = file_find(s->env.dir_fd, STORE_PAUSE_FILE) != ST_NOT_FOUND;
     atomic_store(&s->is_paused, is_paused);
     return is_paused;
 }
@@ -173,7 +173,13 @@ enum status store_catalog_open(struct store *s, struct store_error *error) {
         return refuse_folder(s, error, st, "can't be read");
     if (s->run.state == RUN_INCOMPLETE)
         return store_refuse(error, ST_CORRUPT, "%s" RUN_INCOMPLETE_TEXT, s->data_dir);
-    if (!s->accepts_loss && file_exists(s->env.dir_fd, REPAIR_UNFINISHED_FILE))
+
+    const enum status repair =
+        s->accepts_loss ? ST_NOT_FOUND : file_find(s->env.dir_fd, REPAIR_UNFINISHED_FILE);
+    if (repair != ST_OK && repair != ST_NOT_FOUND)
+        return store_refuse(error, repair, "%s/" REPAIR_UNFINISHED_FILE " can't be read: %s", s->data_dir,
+                            store_cause(repair));
+    if (repair == ST_OK)
         return store_refuse(error, ST_CORRUPT,
                             "%s: a repair was interrupted" RUN_REPAIR_TEXT " again" ACCEPT_LOSS_TEXT,
                             s->data_dir);

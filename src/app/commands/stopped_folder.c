@@ -25,7 +25,7 @@ enum folder_use stopped_folder_probe(const char *data_dir) {
     struct stat file;
     const bool is_restoring = find_file(data_dir, RESTORE_UNFINISHED_FOLDER, &file);
     if (!is_restoring && !find_file(data_dir, "catalog.db", &file))
-        return errno == EACCES ? FOLDER_CLOSED : FOLDER_ABSENT;
+        return errno == ENOENT || errno == ENOTDIR ? FOLDER_ABSENT : FOLDER_CLOSED;
 
     /* Other programs have files named catalog.db, too. */
     if (!is_restoring && !find_file(data_dir, "reserve", &file) &&

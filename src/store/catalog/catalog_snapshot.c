@@ -119,8 +119,8 @@ __attribute__((format(printf, 2, 3))) static enum status refuse(struct catalog_s
     return ST_CORRUPT;
 }
 
-static bool has_file(const struct catalog_evidence *e, const char *name) {
-    return faccessat(e->dir_fd, name, F_OK, 0) == 0;
+static bool may_have_file(const struct catalog_evidence *e, const char *name) {
+    return file_find(e->dir_fd, name) != ST_NOT_FOUND;
 }
 
 static bool has_witnessed_changes(const struct catalog_evidence *e) {
@@ -128,8 +128,8 @@ static bool has_witnessed_changes(const struct catalog_evidence *e) {
 }
 
 static bool was_used(const struct catalog_evidence *e) {
-    return e->has_records || has_witnessed_changes(e) || has_file(e, RESERVE_FILE) ||
-           has_file(e, OFFSETS_FILE);
+    return e->has_records || has_witnessed_changes(e) || may_have_file(e, RESERVE_FILE) ||
+           may_have_file(e, OFFSETS_FILE);
 }
 
 static enum status check_presence(const struct catalog_evidence *e, struct catalog_snapshot *s) {
@@ -156,7 +156,7 @@ void catalog_snapshot_sum(const struct file_image *image, uint8_t out[CATALOG_SU
 static bool may_be_backup(const struct catalog_evidence *e, const struct file_image *image) {
     const bool is_first =
         image->len >= EMPTY_BYTES && be_get(image->bytes + AT_VERSION, 4) <= FIRST_RELEASE_VERSION;
-    return (e->run == RUN_BACKUP || e->run == RUN_NONE) && !(is_first && has_file(e, "lock"));
+    return (e->run == RUN_BACKUP || e->run == RUN_NONE) && !(is_first && file_exists(e->dir_fd, "lock"));
 }
 
 static enum status check_sum(const struct catalog_evidence *e, struct catalog_snapshot *s) {

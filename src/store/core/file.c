@@ -364,6 +364,12 @@ bool file_exists(int at_fd, const char *path) {
     return fstatat(at_fd, path, &file, 0) == 0;
 }
 
+enum status file_find(int at_fd, const char *path) {
+    if (file_exists(at_fd, path))
+        return ST_OK;
+    return errno == ENOENT || errno == ENOTDIR ? ST_NOT_FOUND : file_status(errno);
+}
+
 bool file_is_within(const char *path, const struct stat *outer) {
     struct stat own, below = {0};
     bool is_found = false;

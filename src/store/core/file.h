@@ -108,8 +108,11 @@ enum status file_check_folder_writable(int at_fd, const char *relative_path) MUS
 /* Create an empty file, unless the file exists. Its name is not synced. */
 enum status file_make_empty(int at_fd, const char *path) MUST_USE;
 
-/* False: see errno. */
+/* False: see errno. Only for a caller to which a wrong "no" does no harm; others use file_find. */
 bool file_exists(int at_fd, const char *path);
+
+/* ST_OK: the file exists. ST_NOT_FOUND: it surely does not. With any other status, it may exist. */
+enum status file_find(int at_fd, const char *path) MUST_USE;
 
 /* Whether a folder is `outer` or lies below it, also by way of links. */
 bool file_is_within(const char *path, const struct stat *outer);

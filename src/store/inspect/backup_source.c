@@ -17,7 +17,7 @@ enum status backup_source_init(struct backup_source *b, const char *path, struct
         return store_refuse(error, st, "%s: the backup can't be read: %s", path, store_cause(st));
     if (restore_switch_is_pending(b->dir_fd))
         return store_refuse(error, ST_INVALID, "%s has an unfinished restore. Use another backup", path);
-    if (!file_exists(b->dir_fd, CATALOG_FILE))
+    if (file_find(b->dir_fd, CATALOG_FILE) == ST_NOT_FOUND)
         return store_refuse(error, ST_INVALID, "%s is not a backup: " CATALOG_FILE " is missing", path);
 
     st = catalog_snapshot_take(b->dir_fd, false, &b->catalog);

@@ -71,7 +71,12 @@ enum status backup_target_init(struct backup_target *t, const char *path, int so
     *t = (struct backup_target){.path = path, .error = error, .dir_fd = -1, .segment_fd = -1};
     if (fstat(source_fd, &source) != 0 || fstatat(source_fd, CATALOG_FILE, &t->owner, 0) != 0)
         return described(t, file_status(errno));
-    t->has_image_file = file_exists(source_fd, STORE_IMAGE_FILE);
+
+    const enum status marker = file_find(source_fd, STORE_IMAGE_FILE);
+    if (marker != ST_OK && marker != ST_NOT_FOUND)
+        return store_refuse(error, marker, "the data directory's " STORE_IMAGE_FILE " can't be read: %s",
+                            store_cause(marker));
+    t->has_image_file = marker == ST_OK;
 
     snprintf(above, sizeof above, "%s", path);
     if (file_is_within(access(path, F_OK) == 0 ? path : dirname(above), &source))

@@ -53,7 +53,7 @@ static enum status add_if_orphan(void *partition, int folder_fd, const char *nam
         return ST_OK;
 
     file_name_path(p->folder, (struct file_name){.kind = SEGMENT_LOG, .offset = base}, path);
-    if (file_exists(p->dir_fd, path) || index_load(folder_fd, name, base, NULL, &marks))
+    if (file_find(p->dir_fd, path) != ST_NOT_FOUND || index_load(folder_fd, name, base, NULL, &marks))
         return ST_OK;
 
     /* Older programs deleted the segment first, and a crash could leave its index far before the log. */

@@ -239,17 +239,21 @@ static enum status take_directory(struct restore_run *r) {
  * Kafka's variables keep applying to a service, although backups of 0.6.0 lack their marker. The way back to a
  * replaced state also takes back a marker that the restore has brought.
  */
-static bool keeps_image_file(const struct restore_run *r) {
+static enum status find_kept_image_file(const struct restore_run *r) {
     char path[PATH_MAX];
     const bool goes_back =
         realpath(r->call->data_dir, path) && fnmatch(RESTORE_KEPT_PATTERN, basename(path), 0) == 0;
-    return !goes_back && file_exists(r->dir_fd, STORE_IMAGE_FILE);
+    return goes_back ? ST_NOT_FOUND : file_find(r->dir_fd, STORE_IMAGE_FILE);
 }
 
 static enum status copy_and_commit(const struct restore_run *r) {
     char path[PATH_MAX];
     struct store_inspection *call = r->call;
-    const struct restored_copy copy = {.owner = r->owner, .has_image_file = keeps_image_file(r)};
+    const enum status marker = find_kept_image_file(r);
+    if (marker != ST_OK && marker != ST_NOT_FOUND)
+        return marker;
+
+    const struct restored_copy copy = {.owner = r->owner, .has_image_file = marker == ST_OK};
     if (snprintf(path, sizeof path, "%s/" RESTORE_PARTIAL_FOLDER "/" RESTORE_NEW, r->restore->data_dir) >=
         (int)sizeof path)
         return file_status(ENAMETOOLONG);

@@ -220,8 +220,8 @@ enum status walk_copy(struct store_inspection *call, const char *target_dir,
         st = each_topic(&w, remove_if_deleted);
     if (!st) /* the server may have begun another epoch */
         st = walk_failed(&w, run_file_find(w.dir_fd, &w.run), "");
-    if (!st &&
-        (w.has_newer_segment || w.later_catalog.has_gone_back || file_exists(w.dir_fd, STORE_PAUSE_FILE)))
+    if (!st && (w.has_newer_segment || w.later_catalog.has_gone_back ||
+                file_find(w.dir_fd, STORE_PAUSE_FILE) != ST_NOT_FOUND))
         st = walk_failed(&w, file_make_empty(target.dir_fd, STORE_PAUSE_FILE), STORE_PAUSE_FILE);
     if (!st)
         st = check_no_restore(&w);

@@ -118,7 +118,7 @@ static enum status load_file(void *index, int dir_fd, const char *name) {
         st = load_blocks(x, file, seed);
     if (st)
         journal_name(seed, x->failed_name);
-    if (!st && faccessat(dir_fd, name, F_OK, 0) != 0) {
+    if (!st && file_find(dir_fd, name) == ST_NOT_FOUND) {
         file_close(&file->fd);
         x->files_count--;
         x->count = count_before;
