@@ -195,6 +195,13 @@ static bool is_service_link(const char *entry, size_t len) {
     return false;
 }
 
+bool config_is_setting_entry(const char *entry) {
+    entry = text_clean(str_of(entry)).ptr;
+    const size_t len = strcspn(entry, "=");
+    return str_begins_with(str_of(entry), STR(CONFIG_PREFIX)) && entry[len] == '=' &&
+           !is_service_link(entry, len);
+}
+
 /* The value is not shown, because it could be a password under a mistyped name. */
 static void report_unknown_variable(struct loading *l, const char *entry, size_t len) {
     char what[600];
@@ -210,8 +217,7 @@ static void take_environment(struct loading *l, char **environment) {
             l->home = entry + 5;
         if (strncmp(entry, "TMPDIR=", 7) == 0 && entry[7])
             l->tmpdir = entry + 7;
-        if (strncmp(entry, CONFIG_PREFIX, strlen(CONFIG_PREFIX)) != 0 || entry[len] != '=' ||
-            is_service_link(entry, len))
+        if (!config_is_setting_entry(entry))
             continue;
         int v = variable_find(entry, len, FROM_ENVIRONMENT);
         if (v < 0)

@@ -101,6 +101,9 @@ void config_warn_of_limits(const struct config *c, struct config_report *report)
 /* config_variables.c: whether the operator has set v. A variable with the image's value does not count. */
 bool config_is_chosen(const struct config *c, int v);
 
+/* config.c: whether "NAME=value" is meant as a setting, even a mistyped one. Kubernetes' Service links are not. */
+bool config_is_setting_entry(const char *entry);
+
 /* config_variables.c: whether "NAME=value" is one of the image's own variables. */
 bool config_is_image_entry(const char *entry);
 

@@ -131,7 +131,7 @@ TEST(a_certificate_that_no_listener_uses_is_warned_about) {
     config_warnings(&config, &report);
     CHECK(reported(
         "IGGY_KAFKA_TLS_CERT_FILE has no effect: IGGY_KAFKA_LISTENERS has no listener with the protocol "
-        "SSL or SASL_SSL"));
+        "SSL or SASL_SSL. Add one, or remove this setting together with IGGY_KAFKA_TLS_KEY_FILE"));
 }
 
 TEST(each_listener_says_whether_its_clients_log_in) {

@@ -272,7 +272,8 @@ void config_warnings(const struct config *c, struct config_report *report) {
     if (c->tls_cert_file && !has_tls)
         report_add(report,
                    "IGGY_KAFKA_TLS_CERT_FILE has no effect: IGGY_KAFKA_LISTENERS has no listener with "
-                   "the protocol SSL or SASL_SSL");
+                   "the protocol SSL or SASL_SSL. Add one, or remove this setting together with "
+                   "IGGY_KAFKA_TLS_KEY_FILE");
     config_warn_of_access(c, report);
     if (c->has_lone_broker)
         report_add(report,

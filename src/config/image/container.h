@@ -73,6 +73,9 @@ void directory_find(struct container *c);
 /* directory.c: refuses Kafka's files and a volume that cannot be written, and warns of an unused volume. */
 void directory_check(struct container *c);
 
+/* directory.c: refuses the directory, which is closed. */
+void directory_refuse_closed(struct container *c);
+
 /* directory.c: sets IGGY_KAFKA_DATA_DIR. */
 void directory_apply(struct container *c);
 
@@ -85,7 +88,7 @@ void single_node_check(struct container *c);
 /* translate.c: replaces Kafka's variables by ours. own: loaded without them, perhaps with errors. */
 void translate_variables(struct container *c, const struct config *own);
 
-/* translate.c: names the variables that are left. */
+/* translate.c: names the variables that are left. Each step removes those on which the start depends. */
 void translate_warn_of_rest(struct container *c);
 
 /* translate.c: whether an entry "NAME://..." is of a controller. names: Kafka's list of them, or "". */

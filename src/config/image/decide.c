@@ -14,16 +14,20 @@ static bool has_value(struct container *c, const char *name) {
     return container_value(c, name)[0];
 }
 
-/* An application's variables can name ZooKeeper too, but only a broker advertises an address. */
+/*
+ * An application's variables can name ZooKeeper too, but only a broker advertises an address. A marked log needs
+ * only its listeners.
+ */
 static bool is_kafka_broker(struct container *c) {
-    return has_value(c, "KAFKA_PROCESS_ROLES") ||
-           (has_value(c, "KAFKA_ZOOKEEPER_CONNECT") &&
-            (has_value(c, "KAFKA_ADVERTISED_LISTENERS") || has_value(c, "KAFKA_ADVERTISED_HOST_NAME")));
+    const bool advertises =
+        has_value(c, "KAFKA_ADVERTISED_LISTENERS") || has_value(c, "KAFKA_ADVERTISED_HOST_NAME");
+    return has_value(c, "KAFKA_PROCESS_ROLES") || (advertises && has_value(c, "KAFKA_ZOOKEEPER_CONNECT")) ||
+           (c->directory.has_marker && (advertises || has_value(c, "KAFKA_LISTENERS")));
 }
 
 static bool has_own_settings(const struct container *c) {
     for (char **entry = c->call->environment; *entry; entry++)
-        if (str_begins_with(str_of(*entry), STR(CONFIG_PREFIX)) && !config_is_image_entry(*entry))
+        if (config_is_setting_entry(*entry) && !config_is_image_entry(*entry))
             return true;
     return c->has_options;
 }
@@ -31,9 +35,10 @@ static bool has_own_settings(const struct container *c) {
 /* A leftover variable must not move the port of a broker, or shorten the retention of its log. NULL: none. */
 static const char *reason_to_ignore(struct container *c) {
     if (c->directory.has_log && !c->directory.has_marker)
-        return container_printf(
-            c, "the log in %s was created without them, or restored from a backup of 0.6.0 or older",
-            c->directory.path);
+        return container_printf(c,
+                                "the log in %s was created without them, has run without them, or was "
+                                "restored from a backup of 0.6.0 or older",
+                                c->directory.path);
     if (has_own_settings(c))
         return "the container has options or IGGY_KAFKA_* variables";
     return is_kafka_broker(c) ? NULL : "KAFKA_PROCESS_ROLES is not set";
@@ -123,6 +128,11 @@ static void translate(struct container *c) {
     translate_variables(c, &own);
     config_release(&own);
 
+    /* The variable that has chosen the translation has an effect. */
+    if (c->call->entry == ENTRY_DEFAULT)
+        container_set(
+            c, has_value(c, "KAFKA_PROCESS_ROLES") ? "KAFKA_PROCESS_ROLES" : "KAFKA_ZOOKEEPER_CONNECT", NULL);
+
     if (is_checked)
         translate_warn_of_rest(c);
     else
@@ -169,12 +179,16 @@ static void explain_default_start(struct container *c, const struct config *conf
         directory_warn_of_anonymous(c);
 }
 
+/* Whether the broker must open the log that directory_find has found. */
+static bool follows_directory(const struct config *config) {
+    return config->backend == BACKEND_EMBEDDED && config->sources[CONFIG_DATA_DIR] != FROM_OPTION;
+}
+
 static void check_untranslated_start(struct container *c, const struct config *config) {
     if (c->call->entry == ENTRY_DEFAULT)
         explain_default_start(c, config);
 
-    if (!c->refusals.count && c->is_elsewhere && c->directory.has_log &&
-        config->backend == BACKEND_EMBEDDED && config->sources[CONFIG_DATA_DIR] != FROM_OPTION)
+    if (!c->refusals.count && c->is_elsewhere && c->directory.has_log && follows_directory(config))
         container_refuse(
             c, "a new log in %s would hide the one in %s. Set IGGY_KAFKA_DATA_DIR=%s, or remove that mount",
             config->data_dir, c->directory.path, c->directory.path);
@@ -207,8 +221,12 @@ static void check_loaded(struct container *c, const struct config *config) {
         return;
 
     protection_check(c, config);
-    if (!c->refusals.count && !c->plan->translates && entry != ENTRY_PATH && !config->is_for_tests)
-        check_untranslated_start(c, config);
+    if (!c->refusals.count && entry != ENTRY_PATH && !config->is_for_tests) {
+        if (c->directory.is_closed && follows_directory(config))
+            directory_refuse_closed(c);
+        else if (!c->plan->translates)
+            check_untranslated_start(c, config);
+    }
 
     if (container_has_prefix(c, "KAFKA_CFG_"))
         container_warn(c, "Bitnami's variables are not translated: remove CFG_ from their names");

@@ -8,6 +8,8 @@
 
 #define NODE       "KAFKA_PROCESS_ROLES=broker,controller "
 #define ZOOKEEPER  "KAFKA_ZOOKEEPER_CONNECT=zookeeper:2181 KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:29092 "
+#define LINKS      "IGGY_KAFKA_SERVICE_HOST=10.0.0.1 IGGY_KAFKA_UI_PORT=tcp://10.0.0.2:80 "
+#define PORT       "KAFKA_LISTENERS=PLAINTEXT://:9094 "
 #define SASL_PORT  "KAFKA_LISTENERS=SASL_PLAINTEXT://:9094 "
 #define TLS_PORT   "KAFKA_LISTENERS=SSL://:9094 "
 #define AUTHORIZER "KAFKA_AUTHORIZER_CLASS_NAME=any "
@@ -15,6 +17,7 @@
 #define CLIENT_CA  "IGGY_KAFKA_TLS_CLIENT_CA_FILE=/dev/null "
 #define VOLUME     "/var/lib/kafka/data:volume"
 #define MOUNTED    "/mnt/shared/config/server.properties:"
+#define OPEN_FILE  MOUNTED "authorizer.class.name=any\nsuper.users=User:ANONYMOUS "
 #define CHART      "IGGY_KAFKA_BACKEND=iggy CHART_IGGY_PASSWORD_FILE=/secret "
 
 /*
@@ -35,6 +38,14 @@ static const struct image_case {
     {ENTRY_DEFAULT, NODE "--sasl-enabled", "first give them your TLS and SASL"},
     {ENTRY_DEFAULT, NODE "--threads=1 /data:log,marker", "stops: KAFKA_* variables have no effect"},
     {ENTRY_DEFAULT, "/data:log,marker", "/data 9093 remove"},
+    {ENTRY_DEFAULT, PORT "/data:log,marker", "/data 9094 stays"},
+    {ENTRY_DEFAULT, PORT VOLUME ",log,marker", "/var/lib/kafka/data 9094 stays"},
+    {ENTRY_DEFAULT, "KAFKA_ADVERTISED_HOST_NAME=kafka /data:log,marker", "/data 9092 stays"},
+    {ENTRY_DEFAULT, PORT "--threads=1 /data:log,marker", "stops: KAFKA_* variables have no effect"},
+    {ENTRY_DEFAULT, PORT, "/data 9093 stays; KAFKA_* variables have no effect"},
+    {ENTRY_DEFAULT, NODE LINKS VOLUME, "/var/lib/kafka/data 9092 create"},
+    {ENTRY_DEFAULT, NODE LINKS VOLUME ",log,marker", "/var/lib/kafka/data 9092 stays"},
+    {ENTRY_DEFAULT, NODE "IGGY_KAFKA_PORT=9092", "stops: IGGY_KAFKA_PORT"},
     {ENTRY_NAME, NODE "/data:log,marker", "/data 9093 remove"},
     {ENTRY_PATH, NODE "/data:log,marker", "/data 9093 stays"},
     {ENTRY_RUN, "/data:log", "/data 9092 stays"},
@@ -50,8 +61,24 @@ static const struct image_case {
     {ENTRY_RUN, "KAFKA_LOG_ROLL_HOURS=2\r", "IGGY_KAFKA_SEGMENT_MS=2h"},
     {ENTRY_RUN, "KAFKA_CONNECTIONS_MAX_IDLE_MS=5000", "IGGY_KAFKA_IDLE_TIMEOUT_SECS=5000ms"},
     {ENTRY_RUN, "KAFKA_CONNECTIONS_MAX_IDLE_MS=5000 /data:log", "no effect: KAFKA_CONNECTIONS_MAX_IDLE_MS"},
+    {ENTRY_DEFAULT, NODE ZOOKEEPER, "no effect: KAFKA_ZOOKEEPER_CONNECT;"},
+    {ENTRY_RUN, PORT "KAFKA_PORT=9094 KAFKA_X=1", "no effect: KAFKA_X;"},
+    {ENTRY_RUN, PORT "KAFKA_PORT=94", "no effect: KAFKA_PORT;"},
+    {ENTRY_RUN, NODE, "no effect: KAFKA_PROCESS_ROLES;"},
+    {ENTRY_RUN, PORT "IGGY_KAFKA_LISTENERS=PLAINTEXT://:1", "no effect: KAFKA_LISTENERS;"},
+    {ENTRY_RUN, PORT "IGGY_KAFKA_LISTENERS=", "/data 9093 create; the empty IGGY_KAFKA_LISTENERS"},
+    {ENTRY_RUN, "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1 IGGY_KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://b:2",
+     "/data 1 create"},
 
     /* The directory. */
+    {ENTRY_DEFAULT, NODE VOLUME ",closed", "cannot read /var/lib/kafka/data, which may have the log"},
+    {ENTRY_DEFAULT, VOLUME ",closed", "cannot read /var/lib/kafka/data"},
+    {ENTRY_NAME, VOLUME ",closed /data:named", "cannot read /var/lib/kafka/data"},
+    {ENTRY_RUN, VOLUME " /data:closed", "cannot read /data"},
+    {ENTRY_RUN, "KAFKA_LOG_DIRS=/a,/b /a:volume /b:volume,closed", "cannot read /b"},
+    {ENTRY_RUN, VOLUME ",closed /data:log,marker", "/data 9092 stays"},
+    {ENTRY_RUN, VOLUME ",closed --data-dir=/own", "/own 9092 stays"},
+    {ENTRY_RUN, VOLUME ",closed --backend=stub", "/data 9092 stays"},
     {ENTRY_DEFAULT, NODE VOLUME, "/var/lib/kafka/data 9092 create"},
     {ENTRY_DEFAULT, NODE VOLUME " /data:named", "/data 9092 create; the log is in /data"},
     {ENTRY_DEFAULT, NODE VOLUME ",foreign", "/data 9092 create; the log is in /data, because user"},
@@ -108,6 +135,8 @@ static const struct image_case {
     {ENTRY_RUN, MOUNTED "#listeners=SSL://:1\nnum.partitions=2",
      "/data 9092 create; a mounted file has no effect"},
     {ENTRY_RUN, SASL_PORT MOUNTED "listeners=SASL_PLAINTEXT://:9094", "/data 9094+sasl create"},
+    {ENTRY_RUN, OPEN_FILE, "/data 9092 create"},
+    {ENTRY_RUN, "KAFKA_SUPER_USERS=User:ANONYMOUS " MOUNTED "authorizer.class.name=any", "/data 9092 create"},
     {ENTRY_DEFAULT, NODE MOUNTED "num.partitions=2",
      "stops: /mnt/shared/config/server.properties is not read"},
 
@@ -142,7 +171,8 @@ static struct image_directory fake_directory(const char *path) {
                                     .has_kafka_files = strstr(facts, "kafka"),
                                     .is_mount_point = is_data || strstr(facts, "volume"),
                                     .is_anonymous = is_data && !strstr(facts, "named"),
-                                    .is_writable = !strstr(facts, "foreign"),
+                                    .is_closed = strstr(facts, "closed"),
+                                    .is_writable = !strstr(facts, "foreign") && !strstr(facts, "closed"),
                                     .is_on_volume = strstr(facts, "volume")};
 }
 
@@ -174,7 +204,9 @@ static void print_start(FILE *to, const struct config *config, const struct imag
                       l->has_logins ? "+sasl" : "", l->asks_certificates ? "+mtls" : "");
 
     (void)fprintf(to, " %s;", markers[plan->marker]);
-    print_lines(to, &plan->warnings);
+    struct config_report warnings = plan->warnings;
+    config_warn_of_kafka(config, plan->environment, &warnings);
+    print_lines(to, &warnings);
     for (char **entry = plan->environment; *entry; entry++)
         (void)fprintf(to, " %s", *entry);
 }
@@ -234,6 +266,63 @@ TEST(each_start_of_the_image_has_the_result_of_its_row) {
     CHECK_EQ(wrong_count, 0);
 }
 
+/* Whether a warning in the result says that the variable of the word "NAME=value" has no effect. */
+static bool is_called_ineffective(const char *result, struct str word) {
+    if (!str_begins_with(word, STR("KAFKA_")))
+        return false;
+    if (strstr(result, "KAFKA_* variables have no effect"))
+        return true;
+
+    char name[CONFIG_NAME_BYTES];
+    (void)snprintf(name, sizeof name, " %.*s", (int)strcspn(word.ptr, "="), word.ptr);
+    for (struct str rest = str_of(result), line; str_next_part(&rest, ';', &line);) {
+        const char *found = memmem(line.ptr, (size_t)line.len, name, strlen(name));
+        if (found && strchr(" ;", found[strlen(name)]) && memmem(line.ptr, (size_t)line.len, "no effect", 9))
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether the start serves, and has such variables. */
+static bool check_without_ineffective(enum image_entry entry, const char *given) {
+    char first[8192], kept[1024] = "";
+    bool has_removed = false;
+    (void)snprintf(first, sizeof first, "%s", decide(entry, given));
+    if (str_begins_with(str_of(first), STR("stops:")))
+        return false;
+
+    for (struct str rest = str_of(given), word; str_next_part(&rest, ' ', &word);) {
+        if (is_called_ineffective(first, word))
+            has_removed = true;
+        else
+            (void)snprintf(kept + strlen(kept), sizeof kept - strlen(kept), "%.*s ", word.len, word.ptr);
+    }
+
+    /* The directory, the ports, their protection and the marker. */
+    if (has_removed && strncmp(first, decide(entry, kept), strcspn(first, ";") + 1) != 0)
+        fail_msg("entry %d with %s: %s\nwith %s: %s", entry, given, first, kept, decide(entry, kept));
+    return has_removed;
+}
+
+TEST(the_variables_that_a_start_calls_ineffective_can_be_removed) {
+    int checked_count = 0;
+    for (const struct image_case *row = cases; row < cases + COUNT_OF(cases); row++)
+        checked_count += check_without_ineffective(row->entry, row->given);
+    CHECK(checked_count > 0);
+}
+
+TEST_COSTLY(ineffective_variables_can_be_removed_with_each_entry_and_log) {
+    static const char *const logs[] = {"", "/data:log", "/data:log,marker", (VOLUME ",log,marker")};
+
+    for (size_t i = 0; i < COUNT_OF(cases) * COUNT_OF(logs); i++) {
+        char given[512];
+        (void)snprintf(given, sizeof given, "%s %s", cases[i / COUNT_OF(logs)].given,
+                       logs[i % COUNT_OF(logs)]);
+        for (enum image_entry entry = ENTRY_DEFAULT; entry <= ENTRY_RUN; entry++)
+            check_without_ineffective(entry, given);
+    }
+}
+
 static void check_is_closed(enum image_entry entry, const char *given) {
     const char *result = decide(entry, given);
     if (!strstr(result, "stops:") && !strstr(result, "+sasl") && !strstr(result, "+mtls"))
@@ -254,6 +343,10 @@ TEST_COSTLY(no_start_of_the_image_drops_a_protection) {
         (MOUNTED "listeners:CONTROLLER://:1,\\\r\n\tSASL_SSL\\://\\:2"),
         (MOUNTED "listener.security.protocol.map=PLAINTEXT:SASL_SSL KAFKA_LISTENERS=PLAINTEXT://:1"),
         (MOUNTED "unreadable"),
+        (OPEN_FILE "KAFKA_SUPER_USERS=User:admin"),
+        (OPEN_FILE "KAFKA_SUPER_USERS="),
+        (MOUNTED "listeners=A://:1\nlistener.security.protocol.map=A:PLAINTEXT "
+                 "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:PLAINTEXT,A:SASL_PLAINTEXT"),
         "/etc/kafka/server.properties:authorizer.class.name=any",
     };
     static const char *const own[] = {"",

@@ -39,7 +39,10 @@ static const struct image_directory *find_volumes(struct container *c, const cha
     return volumes;
 }
 
-/* An existing log is never left for an empty one. Kafka's files come next, so that the start fails for them. */
+/*
+ * An existing log is never left for an empty one. A directory that may have a log and Kafka's files come next,
+ * so that the start fails for them.
+ */
 static struct image_directory choose(const struct container *c, const char *const *named,
                                      const struct image_directory *volumes) {
     const struct image_directory own = c->directory, usual = c->call->system->directory(KAFKA_PATH), *v;
@@ -50,6 +53,12 @@ static struct image_directory choose(const struct container *c, const char *cons
             return *v;
     if (usual.has_log)
         return usual;
+
+    if (own.is_closed)
+        return own;
+    for (v = volumes; v->path; v++)
+        if (v->is_closed)
+            return *v;
 
     if (c->has_own_volume) {
         for (; *named; named++) {
@@ -113,7 +122,7 @@ void directory_check(struct container *c) {
             d->path);
         return;
     }
-    if (!v->path)
+    if (!v->path || d->is_closed)
         return;
 
     const char *denial =
@@ -132,6 +141,16 @@ void directory_check(struct container *c) {
 
     if (!c->is_elsewhere)
         directory_warn_of_anonymous(c);
+}
+
+void directory_refuse_closed(struct container *c) {
+    const struct image_directory *d = &c->directory;
+    assert(d->is_closed && !d->has_log);
+    container_refuse(
+        c,
+        "user %u cannot read %s, which may have the log. Give it to that user with `chown -R`, or "
+        "set the container's user to %u:%u. If it has no records that you need, remove that mount",
+        geteuid(), d->path, d->uid, d->gid);
 }
 
 void directory_apply(struct container *c) {

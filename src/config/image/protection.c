@@ -50,8 +50,8 @@ static const struct {
 struct protection_source {
     struct container *container;
     const struct config *config;
-    struct setting_list settings;
-    struct setting_list variables; /* KAFKA_*, which Kafka's images merge with a file */
+    struct setting_list variables;       /* KAFKA_*, which Kafka's images merge with a file */
+    struct setting_list winning, losing; /* the two parts of a merge */
 
     const struct config_listener *open; /* NULL: nothing is missing */
     enum kafka_protection missing;
@@ -95,9 +95,12 @@ static const char *value_in(struct container *c, struct setting_list list, const
     return "";
 }
 
+/* An empty value wins too. */
 static const char *source_value(const struct protection_source *s, const char *name) {
-    const char *value = value_in(s->container, s->settings, name);
-    return value[0] ? value : value_in(s->container, s->variables, name);
+    for (int32_t i = 0; i < s->winning.count; i++)
+        if (is_same_key(s->winning.items[i].key, name))
+            return value_in(s->container, s->winning, name);
+    return value_in(s->container, s->losing, name);
 }
 
 /* ---- the comparison ---- */
@@ -177,14 +180,14 @@ static bool is_anonymous_superuser(const struct protection_source *s) {
     return false;
 }
 
-/* Returns whether a protection is missing. */
-static bool compare(struct protection_source *s, struct setting_list settings) {
+static void compare_merge(struct protection_source *s, struct setting_list winning,
+                          struct setting_list losing) {
     struct container *c = s->container;
-    s->settings = settings;
+    s->winning = winning;
+    s->losing = losing;
 
-    const char *map =
-        container_printf(c, "%s,%s", value_in(c, s->variables, MAP), value_in(c, settings, MAP));
-    const char *list = container_printf(c, "%s,%s", listeners_in(c, s->variables), listeners_in(c, settings));
+    const char *map = container_printf(c, "%s,%s", value_in(c, losing, MAP), value_in(c, winning, MAP));
+    const char *list = container_printf(c, "%s,%s", listeners_in(c, losing), listeners_in(c, winning));
     const char *const *entry = container_split(c, list, ",");
     if (!*entry)
         compare_listener(s, "PLAINTEXT", map); /* Kafka's default */
@@ -196,6 +199,15 @@ static bool compare(struct protection_source *s, struct setting_list settings) {
         if (!is_anonymous_superuser(s))
             demand(s, "", WITH_AUTHORIZER);
     }
+}
+
+/*
+ * Returns whether a protection is missing. In Apache's image a variable wins over the file, but a Kafka that is
+ * started with the file ignores the variables. So the listeners must satisfy both merges.
+ */
+static bool compare(struct protection_source *s, struct setting_list settings) {
+    compare_merge(s, settings, s->variables);
+    compare_merge(s, s->variables, settings);
     return s->open != NULL;
 }
 
@@ -325,6 +337,10 @@ void protection_check_mounts(struct container *c, bool refuses) {
         char *text = NULL;
         const enum status st = read_mounted(c, files[i], &text);
         text_free(text);
+
+        /* The file may have an authorizer, for which the start needs this variable. */
+        if (st != ST_NOT_FOUND && strstr(container_value(c, "KAFKA_SUPER_USERS"), "User:ANONYMOUS"))
+            container_set(c, "KAFKA_SUPER_USERS", NULL);
 
         if (st != ST_NOT_FOUND && refuses && i < APACHE_FILES_COUNT)
             container_refuse(c, FILE_ADVICE, files[i]);

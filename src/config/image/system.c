@@ -59,8 +59,10 @@ static struct image_directory inspect_directory(const char *path) {
     if (!path[0] || snprintf(text, sizeof text, "%s/" STORE_IMAGE_FILE, path) >= (int)sizeof text)
         return d;
 
+    const enum status log = config_find_log(path);
+    d.has_log = log == ST_OK;
+    d.is_closed = log != ST_OK && log != ST_NOT_FOUND;
     d.has_marker = store_image_is_marked(path);
-    d.has_log = config_find_log(path) == ST_OK;
     d.has_kafka_files = config_has_kafka_files(path);
     d.is_anonymous = strcmp(path, "/data") == 0 && is_data_anonymous();
 
@@ -74,6 +76,8 @@ static struct image_directory inspect_directory(const char *path) {
     const struct str mount_point = {resolved, (int32_t)mount_point_length(resolved)};
     d.is_mount_point = !resolved[mount_point.len] && access(path, F_OK) == 0;
     d.is_on_volume = mount_point.len > 0 && !str_equal(mount_point, STR("/data"));
+    if (d.is_closed && mount_point_length(path) > strlen(existing)) /* below a closed parent */
+        d.is_on_volume = true;
     d.is_writable = eaccess(resolved, W_OK) == 0;
     d.uid = found.st_uid;
     d.gid = found.st_gid;
@@ -83,7 +87,7 @@ static struct image_directory inspect_directory(const char *path) {
 static enum status read_file(const char *path, char **out) {
     struct stat file;
     if (stat(path, &file) != 0)
-        return errno == EACCES ? ST_DENIED : ST_NOT_FOUND;
+        return errno == ENOENT || errno == ENOTDIR ? ST_NOT_FOUND : errno == EACCES ? ST_DENIED : ST_INVALID;
 
     const char *why;
     return S_ISREG(file.st_mode) && file.st_size > 0 ? text_file_read(path, out, &why) : ST_NOT_FOUND;

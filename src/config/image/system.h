@@ -7,6 +7,7 @@
 struct image_directory {
     const char *path; /* borrowed */
     bool has_log, has_marker, has_kafka_files;
+    bool is_closed; /* this user cannot look into it, so each of those three may be true */
     bool is_mount_point;
     bool is_anonymous; /* of /data: Docker has created the volume, because the user has mounted none */
 

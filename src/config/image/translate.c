@@ -6,6 +6,7 @@
 
 #define LISTENERS       "KAFKA_LISTENERS"
 #define ADVERTISED      "KAFKA_ADVERTISED_LISTENERS"
+#define MAP             "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"
 #define CONTROLLERS     "KAFKA_CONTROLLER_LISTENER_NAMES"
 #define HTTP_PORT       9096
 #define NAMES_BYTES_MAX 300 /* in one warning, before its last name */
@@ -82,8 +83,11 @@ static void take_advertised_host(struct container *c) {
         container_set(c, LISTENERS, "PLAINTEXT://:9092");
 }
 
-/* Without Kafka's listeners, only the port of the image's own listener changes, so its TLS and SASL still apply. */
-static void settle_listeners(struct container *c, const struct config *own) {
+/*
+ * Without Kafka's listeners, only the port of the image's own listener changes, so its TLS and SASL still apply.
+ * Returns the name of the variable from which KAFKA_LISTENERS comes, or NULL.
+ */
+static const char *settle_listeners(struct container *c, const struct config *own) {
     if (c->call->entry == ENTRY_DEFAULT && !container_value(c, "KAFKA_PROCESS_ROLES")[0])
         take_advertised_host(c);
 
@@ -91,19 +95,46 @@ static void settle_listeners(struct container *c, const struct config *own) {
     drop_controllers(c, ADVERTISED);
     container_set(c, CONTROLLERS, NULL);
     if (container_value(c, LISTENERS)[0])
-        return;
+        return LISTENERS;
 
     const char *advertised = container_value(c, ADVERTISED);
     const bool has_own =
         config_has_value(own, CONFIG_LISTENERS) || config_has_value(own, CONFIG_INTERNAL_LISTENER) ||
         config_has_value(own, CONFIG_TLS_CERT_FILE) || config_is_chosen(own, CONFIG_BIND_ADDR);
-    if (advertised[0])
+    if (advertised[0]) {
         container_set(c, LISTENERS, listeners_of_advertised(c, advertised));
-    else if (container_value(c, "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP")[0] && (c->is_implicit || !has_own))
+        return ADVERTISED;
+    }
+    if (container_value(c, MAP)[0] && (c->is_implicit || !has_own)) {
         container_set(c, LISTENERS, "PLAINTEXT://:9092");
-    else if (!container_value(c, CONFIG_PREFIX "LISTENERS")[0] &&
-             has_image_value(c, CONFIG_PREFIX "BIND_ADDR"))
+        return MAP;
+    }
+
+    if (!container_value(c, CONFIG_PREFIX "LISTENERS")[0] && has_image_value(c, CONFIG_PREFIX "BIND_ADDR"))
         container_set(c, CONFIG_PREFIX "BIND_ADDR", "0.0.0.0:9092");
+    return NULL;
+}
+
+/* The port depends on this variable even if one of ours has replaced its value, so no warning may list it. */
+static void drop_source_of_ports(struct container *c, const char *name) {
+    const bool has_listeners = container_value(c, CONFIG_PREFIX "LISTENERS")[0];
+    if (has_listeners && !c->is_translated[CONFIG_LISTENERS])
+        return;
+
+    if (!has_listeners)
+        container_warn(
+            c,
+            "the empty IGGY_KAFKA_LISTENERS wins over %s. To open Kafka's ports, remove the empty variable",
+            name);
+    container_set(c, name, NULL);
+    container_set(c, LISTENERS, NULL);
+}
+
+/* A start script may have built the listeners from KAFKA_PORT. If they have that port, it needs no warning. */
+static void drop_fulfilled_port(struct container *c) {
+    const char *listeners = container_printf(c, "%s,", container_value(c, CONFIG_PREFIX "LISTENERS"));
+    if (strstr(listeners, container_printf(c, ":%s,", container_value(c, "KAFKA_PORT"))))
+        container_set(c, "KAFKA_PORT", NULL);
 }
 
 /* Kafka has no HTTP listener, but the health check needs ours. Unless asked for, it stays on loopback. */
@@ -186,12 +217,15 @@ static void translate_table(struct container *c) {
 }
 
 void translate_variables(struct container *c, const struct config *own) {
-    settle_listeners(c, own);
+    const char *source_of_ports = settle_listeners(c, own);
     if (container_number(c, "KAFKA_BROKER_ID") == -1) /* Kafka's value for none */
         container_set(c, "KAFKA_BROKER_ID", NULL);
     if (container_number(c, "KAFKA_MIN_INSYNC_REPLICAS") > 1)
         set_default(c, CONFIG_ACCEPT_ANY_REPLICATION, "true");
     translate_table(c);
+    if (source_of_ports)
+        drop_source_of_ports(c, source_of_ports);
+    drop_fulfilled_port(c);
 
     /* Kafka's images give this id to kafka-storage.sh. */
     static const char *const ids[] = {"KAFKA_CLUSTER_ID", "CLUSTER_ID"};
@@ -227,6 +261,8 @@ void translate_warn_of_rest(struct container *c) {
 
     if (has_jaas)
         container_warn(
-            c, "JAAS users are not read. Add each one with `iggy-gateway-kafka users add NAME` in this "
-               "container");
+            c, "JAAS users are not read. Add each one in this container with `iggy-gateway-kafka users add "
+               "NAME --permissions manage_topics`, which lets it use and delete every topic. For less, name "
+               "other "
+               "permissions, or add ACLs. `users grant` gives permissions to an existing user");
 }

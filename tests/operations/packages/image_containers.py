@@ -1,6 +1,7 @@
 """Containers of Containerfile's last stage, without Docker: a directory with this system's programs, under chroot.
 All containers of a test share its network. ../systems runs the real image."""
 
+import contextlib
 import json
 import os
 import re
@@ -12,6 +13,7 @@ import subprocess
 from pathlib import Path
 
 from tests import ROOT
+from tests.support import effort
 from tests.support.builds import PROGRAM, binary
 from tests.support.compose import CONTAINERFILE, IMAGE
 from tests.support.wait import wait_until
@@ -82,6 +84,7 @@ class Container:
     """Starts a service of a Compose file. Its volumes are directories in `folder`."""
 
     def __init__(self, image, folder, service):
+        self.image, self.folder, self.service = image, folder, service
         self.root = folder / secrets.token_hex(4)
         subprocess.run(["cp", "-a", image, self.root], check=True)
         self.user, self.variables = service.get("user", "999"), VARIABLES | service.get("environment", {})
@@ -141,7 +144,42 @@ class Container:
         assert done.returncode == 0, done.stdout + done.stderr + self.log()
         return done.stdout
 
+    def _served(self):
+        """The directory, the listeners and their protection."""
+        self.says("listening for Iggy")
+        return re.findall(r'listening for Kafka clients" (address=\S+) .*?(tls=\S+ logins=\S+) .*?(data_dir=\S+)', self.log())
+
+    def _ineffective_variables(self):
+        variables, log = self.service.get("environment", {}), self.log()
+        if "KAFKA_* variables have no effect" in log:
+            return [name for name in variables if name.startswith("KAFKA_")]
+
+        said = r"have no effect:.* {0}\b|\b{0} (is a .*, and )?has no effect|has no effect.* together with {0}\b"
+        return [name for name in variables if re.search(said.format(name), log)]
+
+    def remove_and_check_warnings(self):
+        """A broker must start alike without the variables of which its log says that they have no effect."""
+        names = self._ineffective_variables()
+        if not names or self.process.poll() is not None or "listening for Kafka" not in self.log():
+            self.kill()
+            return
+
+        with contextlib.ExitStack() as stack:
+            stack.callback(self.kill)
+            served = self._served()
+            self.kill()
+
+            second = Container(self.image, self.folder, self.service | {"environment": self.service["environment"] | dict.fromkeys(names)})
+            stack.callback(second.kill)
+            assert served and second._served() == served, f"without {names}"
+
     def remove(self):
+        """The second start is too costly for each container of --all."""
+        if effort.tier() in ("release", "long"):
+            self.remove_and_check_warnings()
+        self.kill()
+
+    def kill(self):
         if self.process.poll() is None:
             os.killpg(self.process.pid, signal.SIGKILL)
             self.process.wait()

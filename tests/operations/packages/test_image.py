@@ -86,6 +86,7 @@ def test_a_public_service_is_healthy_and_keeps_its_records(start, name):
         kafka = start(**service)
     for address in re.findall("://([^,]+)", variables.get("KAFKA_ADVERTISED_LISTENERS") or "://localhost:9092"):
         assert read(kafka, address) == "tea\n"
+    kafka.remove_and_check_warnings()
 
 
 LAUNCH = f". {CONFLUENT}/bash-config; {CONFLUENT}/configure; exec {CONFLUENT}/launch"
@@ -263,7 +264,7 @@ def test_the_manuals_restore_works_in_the_same_volume_and_in_a_new_one(start, tm
     kafka.remove()
 
     (tmp_path / f"new-{volume.partition(':')[0]}/kafka-variables").unlink()  # as in a backup of 0.6.0
-    start(**new).says(f"or restored.*{RUN}").remove()
+    start(**new).says(f"or was restored.*{RUN}").remove()
     assert read(start(**new, command=[RUN])) == "tea\n"
 
 
@@ -318,9 +319,42 @@ def test_one_node_with_similar_variables_starts(start, variables):
     start(environment=NODE | variables).ready()
 
 
-def test_the_log_says_how_to_add_the_users_of_jaas(start):
-    kafka = start(environment=NODE | {"KAFKA_LISTENER_NAME_PLAINTEXT_PLAIN_SASL_JAAS_CONFIG": "a-secret"})
-    assert "a-secret" not in kafka.ready().says("users add NAME").log()
+def test_the_advice_for_the_users_of_jaas_leads_to_a_client_that_works(start):
+    variables = {"KAFKA_LISTENER_NAME_PLAINTEXT_PLAIN_SASL_JAAS_CONFIG": "a-secret", "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "PLAINTEXT:SASL_PLAINTEXT"}
+    kafka = start(environment=NODE | variables).says("listening for Iggy")
+    assert "a-secret" not in kafka.log()
+
+    add, root = (re.search(pattern, kafka.log())[1] for pattern in ("JAAS users.*?`(.*?)`", r"with the password (\S+)"))
+    files = "--password-file /tmp/shop --login-password-file /tmp/root"
+    kafka.execute(f"echo {root} > /tmp/root; echo one-tea > /tmp/shop; {add.replace('NAME', 'shop')} {files}")
+
+    kcat = "kcat -b 127.0.0.1:9092 -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN -X sasl.password=one-tea"
+    assert kafka.execute(f"echo tea | {kcat} -X sasl.username=shop -P -t orders; {kcat} -X sasl.username=shop -C -t orders -qe") == "tea\n"
+
+    grant = re.search("iggy-gateway-kafka users grant.*", kafka.execute(f"iggy-gateway-kafka users add billing {files}"))[0]
+    kafka.execute(f"{grant} --login-password-file /tmp/root; echo milk | {kcat} -X sasl.username=billing -P -t orders")
+    assert kafka.execute(f"{kcat} -X sasl.username=billing -C -t orders -qe") == "tea\nmilk\n"
+
+
+@pytest.mark.parametrize(
+    ("volume", "log_dirs"),
+    [("./records:/var/lib/kafka", None), pytest.param("./records:/closed/records", "/closed/records", marks=pytest.mark.release("packages"))],
+)
+def test_a_log_that_the_user_cannot_read_stops_the_start(start, image, volume, log_dirs):
+    (image / "closed").mkdir(0o700, exist_ok=True)
+    service = {"environment": NODE | {"KAFKA_LOG_DIRS": log_dirs}, "volumes": [f"{'a' * 64}:/data", volume]}
+    write(start(**service, user="0")).remove()
+
+    kafka = start(**service).says("cannot read|listening for Kafka")
+    assert "user 999 cannot read" in kafka.log()
+    user = re.search("user to ([0-9:]+)", kafka.ends(2))[1]
+    assert read(start(**service, user=user)) == "tea\n"
+
+
+def test_a_marked_log_keeps_its_port_with_only_the_listeners_and_beside_a_kubernetes_service(start):
+    links = {"IGGY_KAFKA_SERVICE_HOST": "127.0.0.9", "IGGY_KAFKA_PORT": "tcp://127.0.0.9:9092"}
+    write(start(environment=NODE | links, volumes=[VOLUME])).remove()
+    assert read(start(environment=NODE | links | {"KAFKA_PROCESS_ROLES": None}, volumes=[VOLUME])) == "tea\n"
 
 
 @pytest.mark.parametrize("variables", [NODE, NODE | {"KAFKA_PROCESS_ROLES": None}, {}], ids=["roles", "listeners", "none"])
