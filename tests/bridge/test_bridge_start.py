@@ -8,17 +8,22 @@ import time
 
 import pytest
 
-from tests.bridge.kinds import ALL
+from tests.bridge.kinds import ALL, APACHE
 from tests.support.bridge import gateway, iggy_server
+from tests.support.command_line import run
 from tests.support.deployment import deployment
 from tests.support.fast_clock import fast_clock
+from tests.support.permissions import MANAGE_TOPICS, PASSWORD, Root
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, ready
 from tests.support.wait import wait_until
+from tests.support.wire import name
 
 pytestmark = pytest.mark.build("asan")
 
 SECONDS = 60  # for everything that takes a moment
 SPEED = 20
+CREATE_STREAM = 128
+WITH_USERS = ["any", *APACHE]  # Root speaks protocol 0.11
 SECRET = "not-the-password-77"
 
 
@@ -78,7 +83,42 @@ def test_a_wrong_password(server, tmp_path):
 
 
 def test_a_user_that_is_not_there(server, tmp_path):
-    assert "can't log in" in refused(server.iggy_address, tmp_path, IGGY_USERNAME="nobody", IGGY_PASSWORD=SECRET)
+    line = refused(server.iggy_address, tmp_path, IGGY_USERNAME="nobody", IGGY_PASSWORD=SECRET)
+    assert "can't log in" in line and "own Iggy user is nobody" in line
+
+
+@pytest.mark.protocol_0_11
+@pytest.mark.parametrize("server", WITH_USERS, indirect=True)
+@pytest.mark.parametrize("permission", ["read_streams", "manage_streams"])
+def test_a_refused_start_names_the_user_and_a_command_that_lets_it_start(server, permission, tmp_path):
+    user, stream = f"needs-{permission}", f"of-{permission}"
+    root = Root(server.iggy_address)
+    root.create(user, MANAGE_TOPICS)
+    if permission == "read_streams":
+        root.client.call(CREATE_STREAM, name(stream))
+    root.client.close()
+
+    settings = {"IGGY_USERNAME": user, "IGGY_PASSWORD": PASSWORD, "IGGY_STREAM": stream}
+    line = refused(server.iggy_address, tmp_path, **settings)
+    assert f"own Iggy user {user} needs the permission {permission} " in line and f"stream {stream}" in line
+
+    advice = re.search(r"\((users grant .*?)\)", line)[1].split()
+    assert run(*advice, BACKEND="iggy", IGGY_ADDR=server.iggy_address, IGGY_PASSWORD=ROOT_PASSWORD).returncode == 0
+    with gateway(server.iggy_address, **settings) as one:
+        one.wait_for_line("listening for Kafka clients")
+
+
+@pytest.mark.protocol_0_11
+@pytest.mark.parametrize("server", WITH_USERS, indirect=True)
+def test_a_start_that_cannot_store_the_cluster_id_names_the_user_and_the_permission(server):
+    root = Root(server.iggy_address)
+    root.create("looker", b"\0" * 5 + b"\1" + b"\0" * 5)  # read_streams
+    root.client.call(CREATE_STREAM, name("looked-at"))
+    root.client.close()
+
+    with gateway(server.iggy_address, IGGY_USERNAME="looker", IGGY_PASSWORD=PASSWORD, IGGY_STREAM="looked-at") as one:
+        line = one.wait_for_line("the cluster id cannot be kept")
+        assert "looker" in line and "manage_streams for a new stream" in line
 
 
 def test_a_port_that_never_answers(tmp_path):

@@ -13,6 +13,9 @@
 
 #define TOPIC            STR("cluster_id")
 #define ANSWER_BYTES_MAX ((size_t)1 << 20)
+#define WRITE_DENIED                                                                                      \
+    "the gateway's own Iggy user needs the permission send_messages, and manage_topics for a new topic, " \
+    "or manage_streams for a new stream"
 
 struct search {
     const struct bridge *bridge;
@@ -126,17 +129,21 @@ enum status cluster_id_find(const struct bridge *b, struct blocking *server, boo
     out[0] = '\0';
 
     enum status st = read_id(&f);
+    const bool may_read = st != ST_DENIED;
     if (st == ST_NOT_FOUND || (!st && !out[0]))
         st = store_id(&f, is_new ? chosen : derived);
     if (st == ST_UNAVAILABLE || st == ST_TIMED_OUT)
         return st;
     if (st) {
+        const char *reason = server->request.code ? iggy_error_name(server->request.code) : status_text(st);
+        if (st == ST_DENIED)
+            reason =
+                may_read ? WRITE_DENIED : "the gateway's own Iggy user needs the permission poll_messages";
+
         log_line(LOG_WARN, "iggy",
                  "the cluster id cannot be kept on the Iggy server; this gateway derives it from the server",
-                 LTEXT("stream", f.stream), LSTR("topic", TOPIC),
-                 LTEXT("reason", server->request.code && st != ST_DENIED
-                                     ? iggy_error_name(server->request.code)
-                                     : status_text(st)));
+                 LTEXT("stream", f.stream), LSTR("topic", TOPIC), LTEXT("user", b->settings.username),
+                 LTEXT("reason", reason));
         memcpy(out, derived, sizeof derived);
     }
     return ST_OK;

@@ -46,6 +46,22 @@ static enum status start_fail(const struct start *s, enum status st, const char 
     return st;
 }
 
+/* If Iggy has denied the request, appends the global permission that allows it to the reason. Returns st. */
+static enum status start_name_permission(const struct start *s, enum status st, const char *permission,
+                                         const char *alternative) {
+    const char *user = s->bridge->settings.username;
+    const size_t len = strlen(s->reason);
+    assert(len < REASON_BYTES);
+
+    if (st == ST_DENIED)
+        snprintf(
+            s->reason + len, REASON_BYTES - len,
+            "; the gateway's own Iggy user %s needs the permission %s (users grant %s --permissions %s), "
+            "or %s %.*s",
+            user, permission, user, permission, alternative, s->stream.len, s->stream.ptr);
+    return st;
+}
+
 static const char *error_of(const struct start *s) {
     return s->server.request.code ? iggy_error_name(s->server.request.code) : "";
 }
@@ -97,12 +113,14 @@ static enum status log_in(struct start *s) {
     enum status st = blocking_connect(&s->server, s->deadline_ms);
     if (st == ST_LOGIN_REFUSED && (b->settings.literal_username || b->settings.literal_password))
         st = connect_literally(s);
+    if (st == ST_LOGIN_REFUSED) {
+        char why[REASON_BYTES / 2];
+        snprintf(why, sizeof why, "%.150s; the gateway's own Iggy user is %.50s",
+                 s->server.failed[0] ? s->server.failed : status_text(st), b->settings.username);
+        return start_fail(s, st, "can't log in with this user name and password to the Iggy server at", why);
+    }
     if (st)
-        return start_fail(s, st,
-                          st == ST_LOGIN_REFUSED
-                              ? "can't log in with this user name and password to the Iggy server at"
-                              : "can't connect to the Iggy server at",
-                          s->server.failed);
+        return start_fail(s, st, "can't connect to the Iggy server at", s->server.failed);
     b->version = s->server.version;
     return ST_OK;
 }
@@ -192,7 +210,7 @@ static enum status read_stream(struct start *s) {
     else if (st != ST_NOT_FOUND)
         start_fail(s, st, "the default stream can't be read from the Iggy server at", error_of(s));
     arena_release(&a);
-    return st;
+    return start_name_permission(s, st, "read_streams", "read_stream for the stream");
 }
 
 /* A stream that the user may not read cannot be the one that an earlier release has used. */
@@ -218,8 +236,10 @@ static enum status find_stream(struct start *s) {
     if (st != ST_NOT_FOUND)
         return st;
     st = call(s, IGGY_CMD_create_stream, &in);
-    if (st && st != ST_EXISTS)
-        return start_fail(s, st, "the default stream can't be created on the Iggy server at", error_of(s));
+    if (st && st != ST_EXISTS) {
+        start_fail(s, st, "the default stream can't be created on the Iggy server at", error_of(s));
+        return start_name_permission(s, st, "manage_streams", "another user must create the stream");
+    }
     s->is_new |= !st;
     st = read_stream(s);
     if (st == ST_NOT_FOUND) /* a late follower has answered */

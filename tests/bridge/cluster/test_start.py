@@ -99,7 +99,7 @@ def test_a_missing_permission_is_named(gateways, iggy):
     gateways.add(2).start()
     gateways.stop(2)
     before = records(iggy)
-    assert "needs the permission send_messages" in refusal(limited)
+    assert "user limited needs the permission send_messages" in refusal(limited)
     assert records(iggy) == before
 
     iggy.permit(user="limited", permissions={"global": {"read_streams": True, "send_messages": True}})

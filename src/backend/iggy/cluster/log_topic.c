@@ -28,9 +28,11 @@ void log_topic_explain(const struct bridge *b, uint32_t command, enum status st,
 
     char stream[META_STREAM_BYTES];
     meta_stream_name(b, stream);
-    snprintf(out, LOG_REASON_BYTES, "IGGY_KAFKA_CLUSTER=on can't %s the Iggy topic %s/" LOG_TOPIC ": %s%s",
-             uses[i].verb, stream, st == ST_DENIED ? "the gateway's user needs the permission " : "",
-             st == ST_DENIED ? uses[i].permission : status_text(st));
+    char why[LOG_REASON_BYTES / 2];
+    snprintf(why, sizeof why, "the gateway's own Iggy user %s needs the permission %s", b->settings.username,
+             uses[i].permission);
+    snprintf(out, LOG_REASON_BYTES, "IGGY_KAFKA_CLUSTER=on can't %s the Iggy topic %.180s/" LOG_TOPIC ": %s",
+             uses[i].verb, stream, st == ST_DENIED ? why : status_text(st));
 }
 
 static enum status look_up(const struct bridge *b, struct blocking *server, struct str stream,

@@ -54,9 +54,15 @@ static void warn_once(const struct settings_log *log, bool *is_logged, const cha
 
 static void topic_on_denied(struct topic_log_owner *owner, enum status st) {
     struct settings_log *log = container_of(owner, struct settings_log, owner);
+    char needs[256];
+    snprintf(needs, sizeof needs,
+             "the gateway's own Iggy user %s needs the permissions poll_messages and send_messages, and "
+             "manage_topics for a new topic, or manage_streams for a new stream",
+             log->loop->bridge->settings.username);
+
     warn_once(log, &log->denial_logged,
               "this gateway may not store Kafka's topic settings; only those that Iggy has itself are kept",
-              LTEXT("reason", status_text(st)));
+              LTEXT("reason", st == ST_DENIED ? needs : status_text(st)));
 }
 
 static void writes_notify(struct settings_log *log, uint64_t nonce, enum status st) {
