@@ -240,8 +240,10 @@ static enum status server_open(struct parts *p) {
     }
     if (c->backend == BACKEND_EMBEDDED)
         embedded_start(p->backend);
-    if (c->backend == BACKEND_IGGY)
+    if (c->backend == BACKEND_IGGY) {
         iggy_backend_load_settings(p->backend);
+        iggy_backend_watch_stream(p->backend);
+    }
     enum status st = c->cluster ? join_cluster(p) : ST_OK;
     if (st)
         return st;

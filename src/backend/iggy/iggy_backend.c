@@ -15,6 +15,7 @@
 #include "backend/iggy/metadata/ends.h"
 #include "backend/iggy/metadata/feed.h"
 #include "backend/iggy/metadata/listing.h"
+#include "backend/iggy/metadata/stream_room.h"
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/metrics.h"
 #include "backend/iggy/pages/page_cache.h"
@@ -210,6 +211,8 @@ static enum status bridge_build(struct bridge *b) {
     for (int i = 0; !st && i < b->settings.loops_count; i++)
         st = loop_build(&b->per_loop[i], b, b->settings.loops[i]);
     if (!st)
+        st = stream_room_new(b);
+    if (!st)
         st = settings_log_new(&b->per_loop[0], &b->settings_log);
     if (!st)
         st = offsets_topic_new(&b->per_loop[b->settings.loops_count - 1], &b->offsets_topic);
@@ -261,6 +264,10 @@ uint32_t iggy_backend_version(const struct backend *b) {
 
 void iggy_backend_load_settings(struct backend *b) {
     settings_log_load(bridge_of(b)->settings_log);
+}
+
+void iggy_backend_watch_stream(struct backend *b) {
+    stream_room_watch(bridge_of(b));
 }
 
 enum status iggy_backend_join(struct backend *b, const struct iggy_membership *membership,
@@ -315,6 +322,7 @@ void iggy_backend_free(struct backend *backend) {
     ends_free(b->ends);
     page_cache_free(b->pages);
     seen_producers_free(b->seen_producers);
+    stream_room_free(b->stream_room);
     turns_free(b->turns);
     budget_free(b->decoding);
     budget_free(b->decoding_small);

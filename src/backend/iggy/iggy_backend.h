@@ -30,6 +30,9 @@ uint32_t iggy_backend_version(const struct backend *b);       /* enum iggy_versi
  */
 void iggy_backend_load_settings(struct backend *b);
 
+/* Begin to count the topics of the default stream (D6-23). Call it once, while the loops run. */
+void iggy_backend_watch_stream(struct backend *b);
+
 /*
  * With has_cluster_log: enter the list of gateways. Call it once, while the loops run and before clients can
  * connect. Blocks, at most for start_ms. Slots are taken over afterwards. Copies membership.

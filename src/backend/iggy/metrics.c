@@ -4,6 +4,7 @@
 #include "backend/iggy/commits/commits.h"
 #include "backend/iggy/groups/offsets_topic.h"
 #include "backend/iggy/metadata/ends.h"
+#include "backend/iggy/metadata/stream_room.h"
 #include "backend/iggy/settings/group_settings.h"
 #include "backend/iggy/settings/settings_log.h"
 
@@ -75,6 +76,7 @@ static void offsets_renew(struct bridge_loop *l, struct str name, int32_t partit
 /* A table that fills is read again, so that an idle gateway's alert ends when another one has made room. */
 void iggy_write_limits(const struct backend *backend, FILE *to) {
     struct bridge *b = container_of(backend, const struct bridge, base)->per_loop[0].bridge;
+    stream_room_write_limit(b, to);
     offsets_topic_write_limits(b, to);
     if (offsets_topic_is_filling(b))
         bridge_run_on(&b->per_loop[b->settings.loops_count - 1], offsets_renew, STR(""), 0);

@@ -131,6 +131,7 @@ static void set_cluster(struct start *s, const struct iggy_stream *stream) {
     struct uuid *cluster = &s->bridge->cluster;
     uint8_t in[12];
     s->bridge->stream_created_us = stream->created_at_us;
+    s->bridge->stream_topics_count = stream->topics_count;
     memcpy(cluster->b, s->server.cluster.b, sizeof cluster->b);
     if (!iggy_u128_is_zero(&s->server.cluster))
         return;

@@ -48,6 +48,7 @@ struct producers;
 struct seen_producers;
 struct metadata_cache;
 struct settings_log;
+struct stream_room;
 struct turns;
 
 struct bridge {
@@ -58,6 +59,7 @@ struct bridge {
     uint32_t version;                         /* at the start */
     uint64_t stream_created_us;               /* of the default stream at the start, by Iggy's clock */
     uint64_t log_created_us;                  /* the same of the cluster log's topic */
+    uint32_t stream_topics_count;             /* of the default stream at the start */
     _Atomic bool has_warned_of_buffers;       /* topics_warn_of_buffers */
     struct seen_producers *seen_producers;    /* owned; produce/seen_producers.h */
     struct budget *decoding, *decoding_small; /* D1-43: owned; what mapped records may hold at once */
@@ -68,6 +70,7 @@ struct bridge {
     struct cluster_log *log;             /* owned; cluster/cluster_log.h. NULL without CLUSTER=on */
     struct commits *commits;             /* owned; commits/commits.h. NULL without CLUSTER=on */
     struct settings_log *settings_log;   /* owned; settings/settings_log.h */
+    struct stream_room *stream_room;     /* owned; metadata/stream_room.h */
     struct turns *turns;                 /* owned; topics/turns.h */
     struct group_renewal *group_renewal; /* owned; settings/group_settings.h */
     struct offsets_topic *offsets_topic; /* owned; groups/offsets_topic.h */

@@ -6,6 +6,7 @@
 #include "backend/iggy/topic_log/topic_log_impl.h"
 
 #include "backend/iggy/metadata/meta_topic.h"
+#include "base/logging.h"
 #include "iggy/errors.h"
 
 #define SEND_HEAD_BYTES  2048 /* header and target of a send, at most */
@@ -178,6 +179,14 @@ static void topic_on_created(struct op *op) {
     struct topic_log *log = container_of(op, struct topic_log, appends.create.op);
     log->appends.create_status = op->status == ST_EXISTS ? ST_OK : op->status;
     log->appends.end = 0;
+
+    /* ST_POLICY would mean a full table to the owner. */
+    if (log->appends.create.request.code == IGGY_ERR_TOO_MANY_TOPICS) {
+        log_line_limited(LOG_ERROR, "iggy", "an internal topic can't be created, because its stream is full",
+                         LSTR("stream", log->owner->place.stream), LSTR("topic", log->owner->place.topic),
+                         LTEXT("remedy", "delete one topic of the stream"));
+        log->appends.create_status = ST_REFUSED;
+    }
     batch_send(log);
 }
 

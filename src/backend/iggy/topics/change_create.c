@@ -4,6 +4,7 @@
  *   create_check -> create_begin -> topic_create_start -> create_on_created -> [create_store] -> create_end
  *                                -> with validate_only: look up -> create_on_validated
  */
+#include "backend/iggy/metadata/stream_room.h"
 #include "backend/iggy/metadata/topic_create.h"
 #include "backend/iggy/topics/topic_changes.h"
 #include "backend/iggy/topics/topics.h"
@@ -101,6 +102,8 @@ static void create_on_created(struct op *op) {
     part->id = creation_of(c)->create.id;
     part->reason = iggy_policy_reason(creation_of(c)->create.request.code);
     c->may_have_changed = !op->status || creation_of(c)->create.may_exist;
+    if (c->may_have_changed || op->status == ST_POLICY)
+        stream_room_note_creation(c->loop->bridge);
 
     if (op->status)
         change_end_part(c, op->status);
