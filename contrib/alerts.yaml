@@ -139,6 +139,13 @@ groups:
         annotations:
           summary: The Iggy server does not answer.
 
+      - alert: IggyKafkaRestartWouldFail
+        expr: iggy_kafka_gateway_restart_blocked == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Iggy would refuse a restart of this gateway, for its {{ $labels.cause }}. Do not restart it before you have followed its log.
+
       - alert: IggyKafkaIggyNodeUnusable
         expr: iggy_kafka_gateway_iggy_node_up == 0
         for: 2m

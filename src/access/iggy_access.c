@@ -70,6 +70,7 @@ struct iggy_access {
     struct loop_call stop;
     struct blocking server; /* connection of the gateway's own user */
     bool rights_checked;
+    bool is_denial_logged; /* the log has named the missing read_users */
 };
 
 /* ---- known users ---- */
@@ -595,6 +596,7 @@ static enum status rights_check(struct iggy_access *a) {
             log_line(LOG_WARN, "iggy", "the gateway's own Iggy user lacks a permission",
                      LTEXT("user", a->settings.username), LTEXT("permission", needed[i].permission),
                      LTEXT("effect", needed[i].effect));
+    a->is_denial_logged = !user_allows(a, own, ACTION_READ_USERS, 0, ACCESS_NO_TOPIC);
     user_free(own);
     a->rights_checked = true;
     return ST_OK;
@@ -604,6 +606,18 @@ static void refresh_note_answer(struct iggy_access *a, enum status st) {
     pthread_rwlock_wrlock(&a->lock);
     a->is_failing = st == ST_UNAVAILABLE;
     pthread_rwlock_unlock(&a->lock);
+}
+
+/* st: of users_read. Only this thread changes `refreshes`. */
+static void refresh_note_denial(struct iggy_access *a, enum status st) {
+    if (st == ST_DENIED && !a->is_denial_logged)
+        log_line(LOG_WARN, "iggy", "the gateway's own Iggy user lacks a permission",
+                 LTEXT("user", a->settings.username), LTEXT("permission", "read_users"),
+                 LTEXT("effect",
+                       "deleted users stay connected, and changed permissions hold from the next login on"));
+
+    if (st == ST_DENIED || (!st && !a->refreshes))
+        a->is_denial_logged = st == ST_DENIED;
 }
 
 static void refresh(struct iggy_access *a) {
@@ -616,6 +630,7 @@ static void refresh(struct iggy_access *a) {
         st = rights_check(a);
     if (!st)
         st = users_read(a);
+    refresh_note_denial(a, st);
     if (!st && a->settings.groups_have_owners)
         names_read(a);
     pthread_rwlock_wrlock(&a->lock);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "access/access.h"
+#include "access/own_user_watch.h"
 #include "app/certificates.h"
 #include "app/parts.h"
 #include "backend/backend.h"
@@ -151,6 +152,8 @@ void metrics_write(const struct parts *p, const struct access_user *user, FILE *
                   reservation_short_reads_count());
     write_limits(p, to);
     access_write_metrics(p->access, to);
+    if (p->own_user_watch)
+        own_user_watch_write_metrics(p->own_user_watch, to);
     if (p->oauth)
         oauth_write_metrics(p->oauth, to);
     kafka_write_metrics(p->kafka, to);

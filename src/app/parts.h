@@ -7,6 +7,7 @@
 #include "mapping/topic_map.h"
 
 struct monitor;
+struct own_user_watch;
 
 /* The caller sets config, monitor and the limits before parts_build. */
 struct parts {
@@ -36,6 +37,7 @@ struct parts {
     struct users *users;             /* of the embedded log; NULL: not needed */
     struct iggy_access *iggy_access; /* NULL: the Iggy server checks no logins */
     struct access *access;
+    struct own_user_watch *own_user_watch; /* of a gateway that serves; server.c starts and frees it */
 };
 
 /*

@@ -14,6 +14,7 @@
 
 #include <uv.h>
 
+#include "access/own_user_watch.h"
 #include "app/certificates.h"
 #include "app/listen_tls.h"
 #include "app/monitor.h"
@@ -23,6 +24,7 @@
 #include "backend/iggy/iggy_backend.h"
 #include "base/address.h"
 #include "base/logging.h"
+#include "config/password_file.h"
 #include "iggy_client/password.h"
 #include "iggy_server/iggy_server.h"
 #include "kafka/service/service.h"
@@ -229,6 +231,22 @@ static enum status join_cluster(struct parts *p) {
     return st;
 }
 
+static enum status watch_own_user(struct parts *p) {
+    const struct iggy_backend_settings *bridge = iggy_backend_chosen(p->backend);
+    const struct own_user_watch_settings settings = {.cluster = p->iggy_cluster,
+                                                     .username = bridge->username,
+                                                     .password = bridge->password,
+                                                     .stream = bridge->topic_map->default_stream,
+                                                     .password_file = p->config->iggy_password_file,
+                                                     .first_password = p->config->iggy_password,
+                                                     .read_password = password_file_reread};
+
+    const enum status st = own_user_watch_new(&settings, &p->own_user_watch);
+    if (st)
+        log_line(LOG_ERROR, "app", "can't start a thread", LTEXT("reason", status_text(st)));
+    return st;
+}
+
 static enum status server_open(struct parts *p) {
     const struct config *c = p->config;
     for (int i = 0; i < p->loops_count; i++) {
@@ -244,7 +262,9 @@ static enum status server_open(struct parts *p) {
         iggy_backend_load_settings(p->backend);
         iggy_backend_watch_stream(p->backend);
     }
-    enum status st = c->cluster ? join_cluster(p) : ST_OK;
+    enum status st = c->backend == BACKEND_IGGY ? watch_own_user(p) : ST_OK;
+    if (!st && c->cluster)
+        st = join_cluster(p);
     if (st)
         return st;
     kafka_open(p->kafka, p->access);
@@ -350,6 +370,7 @@ int server_run(const struct config *config, bool (*on_ready)(const struct config
     if (!st)
         server_close(&p);
     monitor_release(&monitor);
+    own_user_watch_free(p.own_user_watch);
     iggy_password_unfollow(p.iggy_cluster);
     if (p.work_started)
         work_stop();

@@ -25,6 +25,7 @@ CASES = {
     "ReadsFail": {"failed_reads_total": ("0x30", "0+1x30")},
     "CompactionFails": {"compaction_failures_total": ("0x25 1x4", "0+1x30")},
     "IggyUnreachable": {"iggy_reachable": ("1x29 0", "1x25 0x4")},
+    "RestartWouldFail": {'restart_blocked{cause="password"}': ("0x24 1x5", "0x15 1x14")},
     "IggyNodeUnusable": {'iggy_node_up{address="a:1"}': ("1x28 0 0", "1x25 0x4")},
     "GatewayServesNothing": {"cluster_serving": ("1x29 0", "1x25 0x4")},
     "GroupsWithoutCoordinator": {
