@@ -5,6 +5,7 @@
  *                                -> with validate_only: look up -> create_on_validated
  */
 #include "backend/iggy/metadata/other_streams.h"
+#include "backend/iggy/metadata/stream_room.h"
 #include "backend/iggy/metadata/topic_create.h"
 #include "backend/iggy/topics/topic_changes.h"
 #include "backend/iggy/topics/topics.h"
@@ -104,6 +105,8 @@ static void create_on_created(struct op *op) {
     c->may_have_changed = !op->status || creation_of(c)->create.may_exist;
     if (!op->status)
         other_streams_check(c->loop, part->topic, true);
+    if (c->may_have_changed || op->status == ST_POLICY)
+        stream_room_note_creation(c->loop->bridge);
 
     if (op->status)
         change_end_part(c, op->status);
