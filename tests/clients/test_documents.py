@@ -67,7 +67,7 @@ PROVED_ELSEWHERE = {
     "kubectl create secret generic kafka-superuser --from-literal=username=iggy --from-literal=password=PASSWORD": "tests/operations/systems/test_kubernetes.py",
     "kubectl create secret tls kafka-tls --cert=cert.pem --key=key.pem": "tests/operations/systems/test_kubernetes.py",
     **dict.fromkeys(commands_under("docs/CHECK.md", "With a kill"), "tests/operations/test_installation_check.py, with a mock of docker"),
-    **dict.fromkeys(commands_under("docs/OPERATING.md", "Restore one topic")[2:], "tests/operations/commands/test_topic_procedures.py, with mocks"),
+    **dict.fromkeys(commands_under("docs/OPERATING.md", "One topic in a container"), "tests/operations/commands/test_topic_procedures.py, with mocks"),
     **dict.fromkeys(commands_under("docs/OPERATING.md", "Back up a container"), "tests/operations/systems/test_docker.py"),
     **dict.fromkeys(commands_under("docs/OPERATING.md", "Restore a container"), "tests/operations/systems/test_docker.py"),
     **dict.fromkeys(commands_under("docs/OPERATING.md", "Repair a container"), "tests/storage/durability/test_procedures.py, with a mock of docker"),

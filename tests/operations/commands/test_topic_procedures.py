@@ -42,7 +42,7 @@ def test_the_restore_of_one_topic_brings_back_that_topic_with_its_settings(site,
     latest = site.state()
 
     # Mocks run a container's command here, with the broker's variables. The page says to add the options.
-    commands = commands_under("docs/OPERATING.md", "Restore one topic")
+    commands = commands_under("docs/OPERATING.md", "Restore one topic" if place == "host" else "One topic in a container")
     plan, *execute = (one for one in commands if one.startswith("iggy-gateway-kafka" if place == "host" else place))
     (execute,) = execute or [plan.replace("--topic safe", "--topic safe --execute")]
     variables = {} if place == "host" else {f"IGGY_KAFKA_{key}": value for key, value in site.broker.settings.items()}
