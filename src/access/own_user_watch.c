@@ -75,14 +75,19 @@ static bool watch_ask(struct own_user_watch *w, uint32_t command, const void *in
 
 /* ---- the password ---- */
 
-/* The password that a restart would use. The start has consumed a pipe, so its password is the one in use. */
-static void password_of_restart(const struct own_user_watch_settings *s, char out[IGGY_OWN_PASSWORD_BYTES]) {
+/*
+ * The password that a restart would use. The start has consumed a pipe, so its password is the one in use.
+ * False: the file has none, which is logged.
+ */
+static bool password_of_restart(const struct own_user_watch_settings *s, char out[IGGY_OWN_PASSWORD_BYTES]) {
     struct stat file;
-    const bool is_read = s->password_file && stat(s->password_file, &file) == 0 && S_ISREG(file.st_mode) &&
-                         s->read_password(s->password_file, out);
+    const bool is_read = s->password_file && (stat(s->password_file, &file) != 0 || S_ISREG(file.st_mode));
+    if (is_read && !s->read_password(s->password_file, out))
+        return false;
 
     if (is_read ? strcmp(out, s->first_password) == 0 : iggy_password_copy(s->cluster, out) == 0)
         snprintf(out, IGGY_OWN_PASSWORD_BYTES, "%s", s->password);
+    return true;
 }
 
 /* Statuses as blocking_connect. */
@@ -118,7 +123,11 @@ static void password_on_refused(struct own_user_watch *w) {
 /* True: the session is open. An outage leaves the last result as it is. */
 static bool watch_check_password(struct own_user_watch *w) {
     char password[IGGY_OWN_PASSWORD_BYTES] = "";
-    password_of_restart(&w->settings, password);
+    if (!password_of_restart(&w->settings, password)) {
+        atomic_store(&w->is_password_refused, true);
+        return false;
+    }
+
     if (strcmp(password, w->password) != 0) {
         watch_disconnect(w);
         memcpy(w->password, password, sizeof password);

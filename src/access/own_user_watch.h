@@ -2,7 +2,7 @@
  * Checks every few minutes whether Iggy would let the gateway start again: whether it accepts the password, and
  * whether the gateway's own user still has its permissions (G-67). Open sessions outlast a changed password, so
  * nothing else shows that. The watch has a thread and a session of its own. It only warns: its results change
- * neither the readiness nor other sessions.
+ * neither the readiness nor open sessions.
  */
 #ifndef ACCESS_OWN_USER_WATCH_H
 #define ACCESS_OWN_USER_WATCH_H

@@ -80,6 +80,19 @@ def test_a_changed_password_is_reported_until_the_file_has_it(server, root, tmp_
         assert NEW not in one.log() and PASSWORD not in one.log()
 
 
+def test_a_missing_or_empty_password_file_is_reported(server, root, tmp_path):
+    file = tmp_path / "gateway.password"
+    file.write_text(PASSWORD)
+    with gateway_of(server, IGGY_PASSWORD=None, IGGY_PASSWORD_FILE=file) as one:
+        for spoil in file.unlink, lambda: file.write_text(""):
+            spoil()
+            wait_for_causes(one, "password")
+            one.wait_for_line("can't read the password file again")
+
+            file.write_text(PASSWORD)
+            wait_for_causes(one)
+
+
 def test_a_lost_permission_is_reported_until_it_is_back(server, root):
     with gateway_of(server) as one:
         root.permit("gateway", MANAGE_TOPICS)

@@ -50,6 +50,8 @@ static void topics_list(struct embedded *b, struct backend_topics *call) {
     mem_free(found);
 }
 
+#define SEARCHED_NAMES_MAX 100 /* the first ones of a request, which are looked for in other streams */
+
 /* False: the topic has to be created. */
 static bool topic_find(struct embedded *b, struct backend_topics *call, struct backend_topics_part *part) {
     struct topic *t = part_topic(b, call->user, topic_use_of(call).action, part, NULL);
@@ -58,7 +60,7 @@ static bool topic_find(struct embedded *b, struct backend_topics *call, struct b
     topic_unref(t);
 
     const bool is_final = part->status != ST_NOT_FOUND || part->must_exist || call->create_max == 0;
-    if (is_final && part->status == ST_NOT_FOUND)
+    if (is_final && part->status == ST_NOT_FOUND && part - call->parts < SEARCHED_NAMES_MAX)
         namesakes_check(b->store, b->stream, part->topic, false);
     return is_final;
 }

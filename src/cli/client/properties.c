@@ -245,7 +245,9 @@ static const char *letters_of(struct arena *a, struct str text) {
 
 /* Whether the line names brokers in another form: spring.kafka.bootstrap-servers, export KAFKA_BROKERS, JSON. */
 static bool resembles_address(struct arena *a, struct backend_setting s) {
-    const char *key = letters_of(a, s.key), *value = letters_of(a, s.value);
+    /* The value of an ordinary property can be any text, such as the path /opt/kafka/broker/ca.pem. */
+    const bool is_property = memchr(s.key.ptr, '.', (size_t)s.key.len) != NULL;
+    const char *key = letters_of(a, s.key), *value = is_property ? "" : letters_of(a, s.value);
     return strstr(key, "bootstrapserver") || strstr(key, "brokerlist") || strstr(key, "brokers") ||
            strstr(value, "bootstrapserver") || strstr(value, "brokerlist") || strstr(value, "kafkabrokers");
 }

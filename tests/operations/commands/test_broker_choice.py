@@ -57,8 +57,9 @@ def test_the_client_file_needs_no_valid_local_settings(run):
     assert run("topics --list --command-config file", "bootstrap.servers=STAGING", bind_addr="wrong").stdout == "of-staging\n"
 
 
-def test_a_file_without_an_address_means_the_local_broker(run):
-    assert run("topics --list --command-config file", "client.id=admin").stdout == "of-local\n"
+@pytest.mark.parametrize("text", ["client.id=admin", "client.id=kafka-broker-stats"])
+def test_a_file_without_an_address_means_the_local_broker(run, text):
+    assert run("topics --list --command-config file", text).stdout == "of-local\n"
 
 
 @pytest.mark.parametrize("text", ["bootstrap.servers=STAGING", PROVIDER + "bootstrap.servers=${env:NOT_SET}"])
