@@ -44,14 +44,12 @@ void stream_report_served(const char *component, struct str served, const struct
 
 static const char *solution_of(const struct namesake *n) {
     if (!n->has_topic_maps)
-        return "to use the other topic, set IGGY_KAFKA_IGGY_STREAM to other_stream, which hides all topics "
-               "of "
-               "the present stream from Kafka clients";
+        return "to use the other topic, set IGGY_KAFKA_IGGY_STREAM to other_stream, which hides all "
+               "topics of the present stream from Kafka clients";
 
-    return "to use the other topic, list it in a topic map (IGGY_KAFKA_TOPIC_MAP_PATH); without a map, you "
-           "can "
-           "instead set IGGY_KAFKA_IGGY_STREAM to other_stream, which hides all topics of the present stream "
-           "from Kafka clients";
+    return "to use the other topic, list it with other_stream in a topic map (IGGY_KAFKA_TOPIC_MAP_PATH), "
+           "or correct its entry there; without a map, you can instead set IGGY_KAFKA_IGGY_STREAM to "
+           "other_stream, which hides all topics of the present stream from Kafka clients";
 }
 
 void stream_report_namesake(const char *component, const struct namesake *n) {
