@@ -56,7 +56,7 @@ static std::string bare_value(const std::string &line) {
         return "";
 
     std::string value = line.substr(first);
-    value = value.substr(0, std::min(value.find(" #"), value.find("\t#")));
+    value.resize(std::min({value.find(" #"), value.find("\t#"), value.size()}));
     return value.substr(0, value.find_last_not_of(" \t\r") + 1);
 }
 

@@ -97,7 +97,7 @@ static enum status move_name(void *move, int from_fd, const char *name) {
 
 /* Some file systems skip names in a listing during which others vanish, so the last listing must find none. */
 static enum status move_names(int from_fd, struct name_move move) {
-    enum status st;
+    enum status st = ST_OK;
     do {
         move.moved_count = 0;
         st = file_each_name(from_fd, ".", move_name, &move);
