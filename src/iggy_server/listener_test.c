@@ -243,22 +243,31 @@ TEST_COSTLY(many_logins_at_once_wait_for_their_turn) {
 
 TEST_COSTLY(a_login_from_an_address_with_a_refused_one_closes_until_that_is_answered) {
     struct rig rig;
-    struct peer wrong, next;
+    struct peer wrong, crowd[12];
     rig_start(&rig, 0, 0);
     peer_open(&wrong, &rig, IGGY_0_12_2, 1);
     for (int i = 0; i < 3; i++) { /* blocked for longer each time, so that a slow machine finds it blocked */
         peer_send_login(&wrong, "root", "wrong");
         CHECK_EQ(peer_eviction(&wrong), IGGY_EVICTED_INVALID_CREDENTIALS);
     }
-    peer_send_login(&wrong, "root", "wrong");
-    bool closed = false;
-    while (!closed) { /* the first ones may come before the refusal */
-        peer_open(&next, &rig, IGGY_0_12_2, 2);
-        peer_send_login(&next, "root", "wrong");
-        closed = !peer_read(&next);
-        peer_close(&next);
+
+    /* Any of them can be refused first. There are more than can be checked at once, so others meet its block. */
+    for (uint8_t i = 0; i < COUNT_OF(crowd); i++)
+        peer_open(&crowd[i], &rig, IGGY_0_12_2, (uint8_t)(i + 2));
+    for (size_t i = 0; i < COUNT_OF(crowd); i++)
+        peer_send_login(&crowd[i], "root", "wrong");
+
+    size_t refused_count = 0;
+    for (size_t i = 0; i < COUNT_OF(crowd); i++) {
+        if (peer_read(&crowd[i])) {
+            CHECK_EQ(crowd[i].h.frame.kind, IGGY_EVICTION);
+            CHECK_EQ(crowd[i].h.eviction.reason, IGGY_EVICTED_INVALID_CREDENTIALS);
+            refused_count++;
+        }
+        peer_close(&crowd[i]);
     }
-    CHECK_EQ(peer_eviction(&wrong), IGGY_EVICTED_INVALID_CREDENTIALS);
+    CHECK(refused_count > 0 && refused_count < COUNT_OF(crowd));
+
     peer_close(&wrong);
     rig_stop(&rig);
 }
