@@ -132,7 +132,9 @@ static enum status start_oauth(struct parts *p) {
 static void data_dir_failed(const struct config *c, const char *reason, bool in_use) {
     log_line(LOG_ERROR, "app", "can't open the data folder", LTEXT("data_dir", c->data_dir),
              LTEXT("reason", reason),
-             in_use ? LTEXT("solution", "--data-dir=FOLDER selects another folder") : (struct log_field){0});
+             in_use ? LTEXT("solution", "stop that process. For a second broker with its own topics, "
+                                        "--data-dir=FOLDER selects another folder")
+                    : (struct log_field){0});
 }
 
 /* A new log beside Kafka's files would look as if all topics were lost. */

@@ -125,8 +125,8 @@ void apache_settle_cluster(struct config *c, char *const *environment, struct co
     if (c->cluster && c->backend != BACKEND_IGGY && report->count == 0)
         report_add(report,
                    CONFIG_PREFIX "%s needs IGGY_KAFKA_BACKEND=iggy: the gateways of a cluster share an "
-                                 "Iggy server",
-                   cause);
+                                 "Iggy server. For a single broker, remove the setting%s",
+                   cause, config_storage_risk(c, CONFIG_BACKEND));
 }
 
 void config_notes(char *const *environment, struct config_report *report) {

@@ -44,6 +44,19 @@ bool config_data_is_of_kafka(const struct config *c) {
     return config_has_kafka_files(c->data_dir) && !may_hold_log(c->data_dir);
 }
 
+const char *config_storage_risk(const struct config *c, int v) {
+    if (c->backend == BACKEND_STUB)
+        return "";
+
+    if (v == CONFIG_BACKEND || v == CONFIG_BRIDGE_ENABLED)
+        return ". Another backend does not have the present topics";
+    if (v == CONFIG_DATA_DIR && c->backend == BACKEND_EMBEDDED)
+        return ". Another directory does not have the present topics";
+    if (v == CONFIG_IGGY_STREAM)
+        return ". Another stream does not have the present topics";
+    return "";
+}
+
 bool config_has_value(const struct config *c, int v) {
     return c->sources[v] != FROM_DEFAULT && text_clean(str_of(c->texts[v])).len > 0;
 }

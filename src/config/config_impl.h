@@ -132,6 +132,12 @@ enum status config_find_log(const char *data_dir) MUST_USE;
 /* config_backend.c: whether the directory has files of Apache Kafka. Blocks. */
 bool config_has_kafka_files(const char *data_dir);
 
+/*
+ * config_backend.c: the end of any advice to set v. If clients would then miss their topics, it is a full stop
+ * and a sentence that says so; otherwise "". Static text.
+ */
+const char *config_storage_risk(const struct config *c, int v);
+
 /* config_backend.c: replaces BRIDGE_ENABLED by the BACKEND it stands for. */
 void config_settle_backend(struct config *c, struct config_report *report);
 

@@ -37,7 +37,8 @@ const struct broker_property broker_properties[] = {
     {"log.dir", CONFIG_DATA_DIR, NOT_TRANSLATED, "as a new folder"},
     {"log.dirs", CONFIG_DATA_DIR, NOT_TRANSLATED, "as one new folder"},
     {"log.flush.interval.messages", CONFIG_FSYNC, AS_FSYNC, "such as always"},
-    {"log.flush.interval.ms", CONFIG_FSYNC, NOT_TRANSLATED, "such as interval:1000"},
+    {"log.flush.interval.ms", CONFIG_FSYNC, NOT_TRANSLATED,
+     "such as interval:1000, with which acks=all no longer waits for a sync"},
     {"log.message.timestamp.type", CONFIG_TOPIC_DEFAULTS, AS_IT_IS, NULL},
     {"log.retention.bytes", CONFIG_RETENTION_BYTES, AS_IT_IS, NULL},
     {"log.retention.check.interval.ms", CONFIG_RETENTION_CHECK_MS, IN_MS_IF_NEW, "up to one minute"},
@@ -68,8 +69,9 @@ const struct broker_property broker_properties[] = {
     {"ssl.client.auth", CONFIG_TLS_CLIENT_AUTH, NOT_TRANSLATED, NULL},
     {"ssl.keystore.location", CONFIG_TLS_CERT_FILE, NOT_TRANSLATED, "and the key, as PEM files"},
     {"ssl.principal.mapping.rules", CONFIG_TLS_PRINCIPAL_MAPPING_RULES, NOT_TRANSLATED, NULL},
-    {"ssl.truststore.location", CONFIG_TLS_CLIENT_CA_FILE, NOT_TRANSLATED, "as a PEM file"},
-    {"super.users", CONFIG_ROOT_USERNAME, NOT_TRANSLATED, "for one user"},
+    {"ssl.truststore.location", CONFIG_TLS_CLIENT_CA_FILE, NOT_TRANSLATED,
+     "as a PEM file, only if clients must have certificates"},
+    {"super.users", CONFIG_ROOT_USERNAME, NOT_TRANSLATED, "for one user, without the prefix User:"},
 };
 const size_t broker_properties_count = COUNT_OF(broker_properties);
 
@@ -141,8 +143,8 @@ void config_warn_of_kafka(const struct config *c, char *const *environment, stru
         if (is_authorizer && has_logins(c))
             snprintf(advice, sizeof advice, "ACLs apply on each listener with logins");
         if (c->sources[p->ours] == FROM_DEFAULT || p->ours == CONFIG_TOPIC_DEFAULTS || is_authorizer)
-            report_add(report, "%.*s is a setting of Apache Kafka, and has no effect here: %s", name.len,
-                       name.ptr, advice);
+            report_add(report, "%.*s is a setting of Apache Kafka, and has no effect here: %s%s", name.len,
+                       name.ptr, advice, config_storage_risk(c, p->ours));
         else
             report_add(report,
                        "%.*s is a setting of Apache Kafka, and has no effect here: " CONFIG_PREFIX

@@ -331,8 +331,8 @@ static void check_listener(const struct config *c, const struct config_listener 
         report_add(report,
                    "IGGY_KAFKA_LISTENERS: %s listens on every address of the machine: "
                    "IGGY_KAFKA_ADVERTISED_LISTENERS must name the host that clients connect to, as in "
-                   "%s://kafka.example.com:9092",
-                   l->name, l->name);
+                   "%s://kafka.example.com:%d",
+                   l->name, l->name, address_parse(l->address).port);
 }
 
 /* ---- the internal listener (A-57) ---- */
@@ -436,7 +436,8 @@ static void settle_short_form(struct config *c, bool has_internal, struct config
         read_entries(c, CONFIG_ADVERTISED_LISTENERS, c->listener_texts[1], report, advertise);
     else if (has_text(c, CONFIG_ADVERTISED_LISTENERS))
         report_add(report, "IGGY_KAFKA_ADVERTISED_LISTENERS needs IGGY_KAFKA_LISTENERS; with "
-                           "IGGY_KAFKA_BIND_ADDR, set IGGY_KAFKA_ADVERTISED_HOST instead");
+                           "IGGY_KAFKA_BIND_ADDR, set IGGY_KAFKA_ADVERTISED_HOST instead, and for another "
+                           "port IGGY_KAFKA_ADVERTISED_PORT");
 
     if (!c->kafka[0].advertised_host && address_is_wildcard(c->bind_addr)) /* */
         report_add(report,

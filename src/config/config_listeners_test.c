@@ -106,7 +106,7 @@ TEST(a_wrong_listener_is_refused_with_what_is_right) {
          "and a port, such as kafka.example.com:9092"},
         {"", "PLAINTEXT://a:1",
          "IGGY_KAFKA_ADVERTISED_LISTENERS needs IGGY_KAFKA_LISTENERS; with IGGY_KAFKA_BIND_ADDR, set "
-         "IGGY_KAFKA_ADVERTISED_HOST instead"},
+         "IGGY_KAFKA_ADVERTISED_HOST instead, and for another port IGGY_KAFKA_ADVERTISED_PORT"},
         {"a:SSL://127.0.0.1:1,b:SSL://127.0.0.1:2,c:SSL://127.0.0.1:3,d:SSL://127.0.0.1:4,e:SSL://"
          "127.0.0.1:5,"
          "f:SSL://127.0.0.1:6,g:SSL://127.0.0.1:7,h:SSL://127.0.0.1:8,i:SSL://127.0.0.1:9",

@@ -17,6 +17,10 @@ static bool is_set(const struct config *c, enum config_variable v) {
     return c->sources[v] != FROM_DEFAULT;
 }
 
+static bool is_backend_named(const struct config *c) {
+    return is_set(c, CONFIG_BACKEND) || is_set(c, CONFIG_BRIDGE_ENABLED);
+}
+
 static void settle_auto(struct config *c) {
     if (!is_set(c, CONFIG_NODE_ID))
         c->node_id = c->instance_id + 1;
@@ -102,6 +106,7 @@ static void check_listeners(struct config *c, struct config_report *report) {
 }
 
 static void check_security(const struct config *c, struct config_report *report) {
+    const char *also_kafka = c->listeners && c->listeners[0] ? "" : ", with which Kafka clients need TLS too";
     bool iggy_tls_text = (c->iggy_tls_domain && c->iggy_tls_domain[0]) || c->iggy_tls_ca_file;
     if (iggy_tls_text && !c->iggy_tls_enabled) /* */
         report_add(report, "%s is set, but IGGY_KAFKA_IGGY_TLS_ENABLED is not true: it has no effect",
@@ -109,11 +114,12 @@ static void check_security(const struct config *c, struct config_report *report)
     if (c->iggy_tls_enabled && !c->sasl_enabled && c->backend != BACKEND_IGGY) /* */
         report_add(report,
                    "IGGY_KAFKA_IGGY_TLS_ENABLED=true needs a connection to Iggy: "
-                   "remove it, or set IGGY_KAFKA_BACKEND=iggy and IGGY_KAFKA_IGGY_PASSWORD for a gateway");
+                   "remove it, or set IGGY_KAFKA_BACKEND=iggy and IGGY_KAFKA_IGGY_PASSWORD for a gateway%s",
+                   config_storage_risk(c, CONFIG_BACKEND));
     if (c->backend == BACKEND_IGGY && !c->iggy_password) /* */
         report_add(
             report, "IGGY_KAFKA_IGGY_PASSWORD must be set when IGGY_KAFKA_BACKEND is iggy%s",
-            is_set(c, CONFIG_BACKEND) || is_set(c, CONFIG_BRIDGE_ENABLED)
+            is_backend_named(c)
                 ? ""
                 : ", which IGGY_KAFKA_IGGY_ADDR chooses; for a local log, add IGGY_KAFKA_BACKEND=embedded");
     if (!c->tls_cert_file != !c->tls_key_file)
@@ -121,9 +127,9 @@ static void check_security(const struct config *c, struct config_report *report)
     if (c->tls_client_ca_file && !c->tls_cert_file)
         report_add(report, "IGGY_KAFKA_TLS_CLIENT_CA_FILE needs IGGY_KAFKA_TLS_CERT_FILE");
     if (c->http_tls && !c->tls_cert_file)
-        report_add(report, "IGGY_KAFKA_HTTP_TLS=true needs IGGY_KAFKA_TLS_CERT_FILE");
+        report_add(report, "IGGY_KAFKA_HTTP_TLS=true needs IGGY_KAFKA_TLS_CERT_FILE%s", also_kafka);
     if (c->iggy_listen_tls && !c->tls_cert_file)
-        report_add(report, "IGGY_KAFKA_IGGY_LISTEN_TLS=true needs IGGY_KAFKA_TLS_CERT_FILE");
+        report_add(report, "IGGY_KAFKA_IGGY_LISTEN_TLS=true needs IGGY_KAFKA_TLS_CERT_FILE%s", also_kafka);
 }
 
 static void check_logins(const struct config *c, struct config_report *report) {
@@ -267,6 +273,22 @@ static const char *effect_needs(const struct config *c, int v) {
     return needs[config_variables[v].used_by];
 }
 
+/* The remedy that keeps the backend comes first, because clients would miss their topics on another one. */
+static void warn_of_unused(const struct config *c, int v, struct config_report *report) {
+    const char *needs = effect_needs(c, v), *remedy = "", *risk = "";
+    assert(needs);
+
+    if (c->backend != BACKEND_STUB && str_begins_with(str_of(needs), STR("IGGY_KAFKA_BACKEND="))) {
+        /* Without DATA_DIR, a log in the default directory would choose the backend. */
+        const bool can_choose = v == CONFIG_DATA_DIR && !is_backend_named(c);
+        remedy = can_choose ? ": replace it with IGGY_KAFKA_BACKEND=iggy" : ": remove it";
+        risk = config_storage_risk(c, CONFIG_BACKEND);
+    }
+
+    report_add(report, "IGGY_KAFKA_%s has no effect without %s%s%s", config_variables[v].name, needs, remedy,
+               risk);
+}
+
 void config_warnings(const struct config *c, struct config_report *report) {
     memset(report, 0, sizeof *report);
     bool has_tls = c->iggy_listen_tls || c->http_tls;
@@ -277,7 +299,7 @@ void config_warnings(const struct config *c, struct config_report *report) {
     config_warn_of_limits(c, report);
     config_warn_of_image(c, report);
     config_warn_of_oauth(c, report);
-    if (c->backend == BACKEND_STUB && !is_set(c, CONFIG_BACKEND) && !is_set(c, CONFIG_BRIDGE_ENABLED))
+    if (c->backend == BACKEND_STUB && !is_backend_named(c))
         report_add(report,
                    "this server only authenticates clients, and stores nothing: for topics in Iggy, add "
                    "IGGY_KAFKA_IGGY_PASSWORD; for a local log, IGGY_KAFKA_BACKEND=embedded");
@@ -293,6 +315,5 @@ void config_warnings(const struct config *c, struct config_report *report) {
                    "not stored: for both, add IGGY_KAFKA_CLUSTER=on");
     for (int v = 0; v < CONFIG_COUNT; v++)
         if (config_is_chosen(c, v) && !config_has_effect(c, v))
-            report_add(report, "IGGY_KAFKA_%s has no effect without %s", config_variables[v].name,
-                       effect_needs(c, v));
+            warn_of_unused(c, v, report);
 }

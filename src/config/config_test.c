@@ -9,6 +9,8 @@
 #include "config/config_impl.h"
 #include "testing/test.h"
 
+#define OTHER_BACKEND ". Another backend does not have the present topics"
+
 static struct config config;
 static struct config_report report;
 static char *no_texts[] = {NULL};
@@ -381,7 +383,7 @@ TEST(a_variable_of_apaches_gateway_that_asks_for_more_is_refused_with_the_way_ou
                    "different values"));
     CHECK_EQ(load_environment("IGGY_KAFKA_COORDINATOR_LOG=true"), ST_INVALID);
     CHECK(reported("IGGY_KAFKA_COORDINATOR_LOG=true needs IGGY_KAFKA_BACKEND=iggy: the gateways of a cluster "
-                   "share an Iggy server"));
+                   "share an Iggy server. For a single broker, remove the setting" OTHER_BACKEND));
     CHECK_EQ(load_option("--fetch-slots=4"), ST_INVALID);
 }
 
@@ -613,7 +615,8 @@ TEST(tls_settings_that_nothing_would_use_are_refused) { /* A-32 */
         "IGGY_KAFKA_IGGY_TLS_CA_FILE is set, but IGGY_KAFKA_IGGY_TLS_ENABLED is not true: it has no effect"));
     CHECK_EQ(load_environment("IGGY_KAFKA_IGGY_TLS_ENABLED=true"), ST_INVALID);
     CHECK(reported("IGGY_KAFKA_IGGY_TLS_ENABLED=true needs a connection to Iggy: "
-                   "remove it, or set IGGY_KAFKA_BACKEND=iggy and IGGY_KAFKA_IGGY_PASSWORD for a gateway"));
+                   "remove it, or set IGGY_KAFKA_BACKEND=iggy and IGGY_KAFKA_IGGY_PASSWORD for a "
+                   "gateway" OTHER_BACKEND));
     char *cert[] = {"--tls-cert-file", (char *)file_with("pem"), NULL};
     CHECK_EQ(load(cert, NULL), ST_INVALID);
     CHECK(reported("IGGY_KAFKA_TLS_CERT_FILE and IGGY_KAFKA_TLS_KEY_FILE must be set together"));
@@ -621,7 +624,8 @@ TEST(tls_settings_that_nothing_would_use_are_refused) { /* A-32 */
     CHECK_EQ(load(client_ca, NULL), ST_INVALID);
     CHECK(reported("IGGY_KAFKA_TLS_CLIENT_CA_FILE needs IGGY_KAFKA_TLS_CERT_FILE"));
     CHECK_EQ(load_environment("IGGY_KAFKA_IGGY_LISTEN_TLS=true"), ST_INVALID);
-    CHECK(reported("IGGY_KAFKA_IGGY_LISTEN_TLS=true needs IGGY_KAFKA_TLS_CERT_FILE"));
+    CHECK(reported("IGGY_KAFKA_IGGY_LISTEN_TLS=true needs IGGY_KAFKA_TLS_CERT_FILE, with which Kafka clients "
+                   "need TLS too"));
 }
 
 TEST(tls_for_clients_takes_a_certificate_and_its_key) { /* H-7 */
@@ -734,7 +738,8 @@ TEST(logins_without_tls_are_warned_about) {
 
 TEST(a_setting_that_nothing_uses_is_warned_about) {
     CHECK_EQ(load((char *[]){"--backend=embedded", "--iggy-addr=iggy:8090", NULL}, NULL), ST_OK);
-    CHECK(warned("IGGY_KAFKA_IGGY_ADDR has no effect without IGGY_KAFKA_BACKEND=iggy"));
+    CHECK(warned(
+        "IGGY_KAFKA_IGGY_ADDR has no effect without IGGY_KAFKA_BACKEND=iggy: remove it" OTHER_BACKEND));
     CHECK_EQ(load_environment("IGGY_KAFKA_AUTHORIZATION=gateway"), ST_OK);
     CHECK(warned("IGGY_KAFKA_AUTHORIZATION has no effect without IGGY_KAFKA_SASL_ENABLED=true"));
     char *stub[] = {"--backend=stub", "--data-dir=/data", "--auto-create-topics",
@@ -765,7 +770,8 @@ TEST(one_broker_is_warned_about_until_a_setting_decides_about_the_cluster) { /* 
 
 TEST(a_wrong_value_that_nothing_uses_is_only_warned_about) {
     CHECK_EQ(load((char *[]){"--backend=embedded", "--iggy-addr=iggy", NULL}, NULL), ST_OK);
-    CHECK(warned("IGGY_KAFKA_IGGY_ADDR has no effect without IGGY_KAFKA_BACKEND=iggy"));
+    CHECK(warned(
+        "IGGY_KAFKA_IGGY_ADDR has no effect without IGGY_KAFKA_BACKEND=iggy: remove it" OTHER_BACKEND));
     CHECK_EQ(load_environment("IGGY_KAFKA_AUTHORIZATION=nobody"), ST_OK);
     CHECK(warned("IGGY_KAFKA_AUTHORIZATION has no effect without IGGY_KAFKA_SASL_ENABLED=true"));
     char *stub[] = {"--bridge-enabled=false", "--segment-bytes=x", "--root-username=\xff", NULL};

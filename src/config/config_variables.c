@@ -104,7 +104,7 @@ void config_warn_of_prefixes(const struct config *c, char *const *environment, s
             report_add(report, "%.*s has no effect: " CONFIG_PREFIX "%s counts", name.len, name.ptr,
                        config_variables[v].name);
         else
-            report_add(report, "%.*s has no effect: write " CONFIG_PREFIX "%s", name.len, name.ptr,
-                       config_variables[v].name);
+            report_add(report, "%.*s has no effect: write " CONFIG_PREFIX "%s%s", name.len, name.ptr,
+                       config_variables[v].name, config_storage_risk(c, v));
     }
 }

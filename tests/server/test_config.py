@@ -31,7 +31,8 @@ def test_check_config_prints_the_settings_and_writes_nothing(tmp_path):
     assert "IGGY_KAFKA_BIND_ADDR=127.0.0.1:9093 (default)\n" in result.stdout
     assert "IGGY_KAFKA_IGGY_PASSWORD=*** (environment)\n" in result.stdout
     assert "topsecret" not in result.stdout + result.stderr
-    assert "iggy-gateway-kafka: warning: IGGY_KAFKA_IGGY_PASSWORD has no effect without IGGY_KAFKA_BACKEND=iggy\n" in result.stderr
+    assert ("iggy-gateway-kafka: warning: IGGY_KAFKA_IGGY_PASSWORD has no effect without IGGY_KAFKA_BACKEND=iggy: "
+            "remove it. Another backend does not have the present topics\n") in result.stderr
     assert list(tmp_path.iterdir()) == []
 
 

@@ -33,7 +33,8 @@ def test_a_variable_without_its_prefix_is_named_and_not_applied(variable, check)
     done = check(OF_IMAGE | {name: value})
 
     assert done.returncode == 0 and f"{right}={value} " not in done.stdout
-    assert f"warning: {name} has no effect: write {right}\n" in done.stderr and "a-secret" not in done.stderr
+    risk = ". Another backend does not have the present topics" if name == "BACKEND" else ""
+    assert f"warning: {name} has no effect: write {right}{risk}\n" in done.stderr and "a-secret" not in done.stderr
 
 
 def test_the_start_and_the_commands_warn_too(check, monkeypatch):

@@ -60,7 +60,8 @@ def test_log_lines_can_be_json(tmp_path):
         assert gateway.stop() == 0
     lines = [json.loads(line) for line in gateway.lines()]
     assert [line["level"] for line in lines] == ["warn", "info", "info", "info"]
-    assert lines[0]["message"] == "IGGY_KAFKA_PRODUCE_SESSIONS has no effect without IGGY_KAFKA_BACKEND=iggy"
+    assert lines[0]["message"] == ("IGGY_KAFKA_PRODUCE_SESSIONS has no effect without IGGY_KAFKA_BACKEND=iggy: "
+                                   "remove it. Another backend does not have the present topics")
     assert lines[1]["address"] == f"127.0.0.1:{gateway.port}"
     assert lines[1]["instance_id"] == 0
 
@@ -94,7 +95,7 @@ def test_a_second_server_on_the_same_folder_is_refused(tmp_path):
         result = run("--bind-addr=127.0.0.1:0", f"--data-dir={tmp_path}/data", LOG_LEVEL="error")
         assert result.returncode == 1
         assert " error app \"can't open the data folder\" " in result.stderr and f"(process {gateway.process.pid})" in result.stderr
-        assert result.stderr.endswith(' solution="--data-dir=FOLDER selects another folder"\n')
+        assert result.stderr.endswith(' solution="stop that process. For a second broker with its own topics, --data-dir=FOLDER selects another folder"\n')
         assert len(result.stderr.splitlines()) == 1
         assert gateway.stop() == 0
 

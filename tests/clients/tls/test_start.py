@@ -34,7 +34,7 @@ def test_what_needs_a_certificate_says_so(tmp_path, authority):
     status, log = refused(tmp_path, TLS_CLIENT_CA_FILE=authority.ca)
     assert (status, log) == (2, "iggy-gateway-kafka: IGGY_KAFKA_TLS_CLIENT_CA_FILE needs IGGY_KAFKA_TLS_CERT_FILE\n")
     status, log = refused(tmp_path, IGGY_LISTEN_TLS="true")
-    assert (status, log) == (2, "iggy-gateway-kafka: IGGY_KAFKA_IGGY_LISTEN_TLS=true needs IGGY_KAFKA_TLS_CERT_FILE\n")
+    assert (status, log) == (2, "iggy-gateway-kafka: IGGY_KAFKA_IGGY_LISTEN_TLS=true needs IGGY_KAFKA_TLS_CERT_FILE, with which Kafka clients need TLS too\n")
 
 
 @pytest.mark.parametrize("setting", ["TLS_CERT_FILE", "TLS_KEY_FILE", "TLS_CLIENT_CA_FILE"])
