@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "app/certificates.h"
+#include "base/address.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "net/tls.h"
@@ -50,6 +51,27 @@ static void read_oauth_dates(struct listen_tls *t, const struct config *c) {
         certificates_warn_of(t, c, t->oauth);
 }
 
+/* Only a warning, because a client may skip the check of the host, or reach the broker through a proxy. */
+static void warn_of_hosts(const struct listen_tls *t, const struct config *c) {
+    for (const struct config_listener *l = c->kafka; l < c->kafka + c->kafka_count; l++) {
+        if (!l->has_tls)
+            continue;
+
+        const struct str bound = address_parse(l->address).host;
+        char ip[ADDRESS_TEXT_BYTES];
+        (void)snprintf(ip, sizeof ip, "%.*s", (int)bound.len, bound.ptr);
+
+        const char *host = l->advertised_host ? l->advertised_host : ip;
+        if (!tls_is_valid_for(t->kafka, host))
+            log_line(LOG_WARN, "app",
+                     "the certificate lacks the advertised host, so clients that check it refuse the broker",
+                     LTEXT("host", host), LTEXT("listener", l->name),
+                     LTEXT("IGGY_KAFKA_TLS_CERT_FILE", c->tls_cert_file),
+                     LTEXT("solution", "use a certificate with this host in its subjectAltName, or advertise "
+                                       "a host that it has"));
+    }
+}
+
 enum status listen_tls_build(struct listen_tls *t, const struct config *c) {
     struct tls_server_settings settings = {
         .cert_file = c->tls_cert_file,
@@ -73,6 +95,7 @@ enum status listen_tls_build(struct listen_tls *t, const struct config *c) {
     }
 
     certificates_warn_of(t, c, t->kafka);
+    warn_of_hosts(t, c);
     if (c->oauth_source && key_source_kind(c->oauth_source) != KEY_SOURCE_FILE)
         read_oauth_dates(t, c);
     return ST_OK;
@@ -110,6 +133,7 @@ static bool reload_listeners(struct listen_tls *t, const struct config *c, bool 
              LTEXT("cause", by_signal ? "SIGHUP" : "changed files"),
              LTEXT("IGGY_KAFKA_TLS_CERT_FILE", c->tls_cert_file));
     certificates_warn_of(t, c, t->kafka);
+    warn_of_hosts(t, c);
     return true;
 }
 

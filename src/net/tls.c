@@ -13,6 +13,8 @@
 #include "net/pem.h"
 #include "net/tls_impl.h"
 
+#define NOT_AN_IP_ADDRESS (-2) /* a result of X509_check_ip_asc */
+
 struct tls {
     bool accepts;                             /* a server's */
     bool client_may_hide;                     /* as in tls_server_settings */
@@ -217,6 +219,19 @@ struct tls_expiry tls_expiry_of(struct tls *t, enum tls_part part) {
     const struct tls_expiry expiry = part == TLS_PEERS ? tls_peers_expiry(t->peers) : t->dates[part];
     pthread_mutex_unlock(&t->lock);
     return expiry;
+}
+
+bool tls_is_valid_for(struct tls *t, const char *host) {
+    assert(t->accepts);
+    pthread_mutex_lock(&t->lock);
+    X509 *own = SSL_CTX_get0_certificate(t->ctx);
+    int found = X509_check_ip_asc(own, host, 0);
+    if (found == NOT_AN_IP_ADDRESS)
+        found = X509_check_host(own, host, 0, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL);
+    pthread_mutex_unlock(&t->lock);
+
+    ERR_clear_error();
+    return found == 1;
 }
 
 struct tls_peer *tls_note_peer(struct tls *t, const SSL *ssl, const char *address) {

@@ -58,5 +58,8 @@ struct tls_expiry {
 /* The earliest expiry in a part of the context; TLS_NO_EXPIRY: the part is empty. Any thread. */
 struct tls_expiry tls_expiry_of(struct tls *t, enum tls_part part);
 
+/* Whether the own certificate of a server's context is valid for a host name or an IP address. Any thread. */
+bool tls_is_valid_for(struct tls *t, const char *host);
+
 void tls_free(struct tls *t); /* after its last connection; takes NULL */
 #endif
