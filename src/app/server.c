@@ -42,6 +42,7 @@
 #define CONNECTIONS_MIN   64    /* of each listener, under any limit on open files */
 #define ARENAS_MAX        4
 #define ADDRESS_BYTES     512
+#define READY_FIELDS_MAX  13 /* of a line of log_ready, with its note */
 
 /* ---- the process ---- */
 
@@ -170,6 +171,16 @@ static void print_first_steps(const struct parts *p) {
     print_command("    ", "consume", address, "--topic greetings --from-beginning --max-messages 1\n");
 }
 
+static void add_note(struct log_field fields[READY_FIELDS_MAX + 1], const char *note) {
+    int count = 0;
+    while (fields[count].kind != LOG_FIELD_END)
+        count++;
+
+    assert(count < READY_FIELDS_MAX);
+    fields[count] = LTEXT("note", note);
+    fields[count + 1] = (struct log_field){0};
+}
+
 /* A line for each listener. The first one also describes the server. */
 static void log_ready(const struct parts *p) { /* */
     const struct config *c = p->config;
@@ -182,14 +193,27 @@ static void log_ready(const struct parts *p) { /* A-37 */
                       sizeof bound);
         address_print(listeners[i].advertised_host, listeners[i].advertised_port, advertised,
                       sizeof advertised);
-        log_line(LOG_INFO, "app", "listening for Kafka clients", LTEXT("address", bound),
-                 LTEXT("advertised", advertised), LTEXT("tls", listen_tls_name(l)),
-                 LTEXT("logins", l->has_logins ? "SASL" : "off"), LTEXT("listener", l->name),
-                 i > 0 ? (struct log_field){0} : LTEXT("backend", p->backend->ops->name),
-                 LTEXT("data_dir", c->backend == BACKEND_EMBEDDED ? c->data_dir : "none"),
-                 LTEXT("cluster_id", parts_cluster_id(p)), LINT("instance_id", c->instance_id),
-                 LINT("threads", c->threads), LINT("memory_budget", c->memory_budget),
-                 LTEXT("version", KGW_VERSION));
+
+        struct log_field fields[READY_FIELDS_MAX + 1] = {
+            LTEXT("address", bound),
+            LTEXT("advertised", advertised),
+            LTEXT("tls", listen_tls_name(l)),
+            LTEXT("logins", l->has_logins ? "SASL" : "off"),
+            LTEXT("listener", l->name),
+            i > 0 ? (struct log_field){0} : LTEXT("backend", p->backend->ops->name),
+            LTEXT("data_dir", c->backend == BACKEND_EMBEDDED ? c->data_dir : "none"),
+            LTEXT("cluster_id", parts_cluster_id(p)),
+            LINT("instance_id", c->instance_id),
+            LINT("threads", c->threads),
+            LINT("memory_budget", c->memory_budget),
+            LTEXT("version", KGW_VERSION)};
+
+        /* Containers and proxies advertise another port on purpose, so this is no warning. */
+        if (listeners[i].advertised_port != listener_port(listeners[i].listener))
+            add_note(fields, "clients connect to the advertised port, so a port mapping or a proxy must "
+                             "forward it to this listener");
+        if (log_enabled(LOG_INFO))
+            log_write(LOG_INFO, "app", "listening for Kafka clients", fields);
     }
 }
 
