@@ -172,6 +172,9 @@ void conn_discard(struct conn *c);     /* the socket is readable, and its input 
 void conn_stop_reading(struct conn *c);
 void conn_report_end(struct conn *c); /* call on_reading_end, once */
 
+/* Why a handshake has failed, if the server has closed or reset the connection. */
+#define TLS_SERVER_CLOSED "the server closed the connection; check that it uses TLS on this port"
+
 /*
  * conn_tls.c. Without TLS the functions that do not need it return false, or do nothing.
  * conn_tls_new      name: of the server, if this side connects; NULL: this side accepts. ST_NO_MEMORY

@@ -138,7 +138,7 @@ static enum status handshake_fails(struct conn *c, int error) {
         st = ST_INVALID;
         why = X509_verify_cert_error_string(verified);
     } else if (!why) {
-        why = "the connection was closed";
+        why = SSL_is_server(tls->ssl) ? "the connection was closed" : TLS_SERVER_CLOSED;
     }
     ERR_clear_error();
     tls->broken = true;

@@ -165,7 +165,7 @@ static void connector_on_shaken(struct conn *c, enum status st) {
     }
     const char *why = conn_tls_failed(c);
     if (!*why && st == ST_IO) /* a server without TLS may reset the connection */
-        why = "no TLS: the server closed the connection; check that it uses TLS on this port";
+        why = "no TLS: " TLS_SERVER_CLOSED;
     snprintf(connector->failed, sizeof connector->failed, "%s", *why ? why : status_text(st));
     a->failed = connector->failed;
     attempt_end(a, st == ST_INVALID || st == ST_TIMED_OUT || st == ST_NO_MEMORY ? st : ST_UNAVAILABLE);
