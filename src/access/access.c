@@ -403,16 +403,37 @@ enum status access_ask(const struct access_user *user, const struct question *q)
                                  : ST_OK;
 }
 
+static const char *anonymous_reason(const struct access_user *user, enum user_action action) {
+    if (user->id == ACCESS_ANONYMOUS)
+        return "The client has not authenticated. Give it a certificate that names a user.";
+    assert(user->id == ACCESS_READ_WRITE);
+
+    /* Such a client may consume, so only the rule about a group's owner refuses these actions. */
+    if (action == ACTION_READ_GROUP || action == ACTION_DESCRIBE_GROUP ||
+        action == ACTION_READ_GROUP_SETTINGS)
+        return "With IGGY_KAFKA_GROUP_OWNERS=prefix the group is not this client's: begin its id with "
+               "ANONYMOUS and a dot.";
+
+    return "With IGGY_KAFKA_ANONYMOUS_RIGHTS=read-write, a client may only produce and consume. Use a "
+           "listener with authentication.";
+}
+
+/* Producers and consumers first describe their topic, and then need a further permission. */
+static void explain_next_step(const struct access_user *user, struct explanation *e) {
+    const size_t len = strlen(e->reason);
+    assert(len < sizeof e->reason);
+
+    snprintf(e->reason + len, sizeof e->reason - len, "%s%s",
+             user->id != ACCESS_NO_USER ? " A producer needs send_messages, and a consumer poll_messages."
+                                        : "",
+             user->access->settings.users ? " In an ACL, a producer needs Write, and a consumer Read." : "");
+}
+
 void access_explain(const struct access_user *user, const struct question *q, struct explanation *out) {
     const struct access_settings *settings = &user->access->settings;
     if (user->id == ACCESS_READ_WRITE || user->id == ACCESS_ANONYMOUS) {
         explanation_init(out, q->action);
-        snprintf(
-            out->reason, sizeof out->reason,
-            user->id == ACCESS_READ_WRITE
-                ? "With IGGY_KAFKA_ANONYMOUS_RIGHTS=read-write, a client may only produce and consume. Use "
-                  "a listener with authentication."
-                : "The client has not authenticated. Give it a certificate that names a user.");
+        snprintf(out->reason, sizeof out->reason, "%s", anonymous_reason(user, q->action));
         out->is_final = true;
         return;
     }
@@ -421,6 +442,9 @@ void access_explain(const struct access_user *user, const struct question *q, st
         users_explain(settings->users, str_of(user->name), user->host, q, out);
     else
         explanation_init(out, q->action);
+
+    if (!out->is_final && q->action == ACTION_DESCRIBE_TOPIC)
+        explain_next_step(user, out);
 
     if (!out->is_final && settings->by_gateway && user->id != ACCESS_NO_USER &&
         action_in_iggy(q->action) == ACTION_MANAGE_TOPIC)
