@@ -178,7 +178,9 @@ static void warn_of_hidden(const struct start *s, const struct iggy_get_stream_r
         if (!topic_map_name_of(s->bridge->settings.topic_map, &place, &name, &shadowed) && shadowed)
             log_line(LOG_WARN, "iggy",
                      "the topic map hides a topic from Kafka clients: its name leads to another one",
-                     LSTR("stream", s->stream), LSTR("topic", place.topic));
+                     LSTR("stream", s->stream), LSTR("topic", place.topic),
+                     LTEXT("solution", "give the hidden topic another Kafka name in the map; a Kafka client "
+                                       "that deletes the present name deletes the other topic"));
     }
 }
 

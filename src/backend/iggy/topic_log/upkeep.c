@@ -81,7 +81,7 @@ static void append_fail(struct topic_log *log, enum status st) {
     if (u->write_after_ms == 0)
         log_line(LOG_WARN, "iggy",
                  "this gateway cannot shorten a topic of the gateways: check the permission send_messages "
-                 "and IGGY_MAX_MESSAGE_SIZE",
+                 "and IGGY_KAFKA_IGGY_MAX_MESSAGE_SIZE",
                  LSTR("stream", log->owner->place.stream), LSTR("topic", log->owner->place.topic),
                  LTEXT("cause", status_text(st)));
     u->write_after_ms = log_now_ms(log) + DENIED_PAUSE_MS;
