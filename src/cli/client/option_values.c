@@ -17,7 +17,10 @@ const char *option_parse_addresses(struct arena *a, const char *text) {
     const char *all = NULL;
     char one[ADDRESS_TEXT_BYTES];
 
-    for (struct str list = str_of(text); address_list_next(&list, one);) {
+    for (struct str list = str_of(text), entry; str_next_part(&list, ',', &entry);) {
+        if (str_trimmed(entry).len == 0 || !address_list_next(&entry, one))
+            continue;
+
         const char *prefix_end = strstr(one, "://");
         const char *bare = prefix_end ? prefix_end + strlen("://") : one;
         if (bare[0] == ':')

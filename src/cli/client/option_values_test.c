@@ -17,6 +17,8 @@ TEST(addresses_lose_their_prefixes_and_need_ports) {
     struct arena a;
     arena_init(&a, NULL, 0, SIZE_MAX);
     CHECK_TEXT(option_parse_addresses(&a, "SASL_SSL://a:1, :2,[::1]:3"), "a:1,localhost:2,[::1]:3");
+    CHECK_TEXT(option_parse_addresses(&a, ",a:1,,b:2, "), "a:1,b:2");
+    CHECK(!option_parse_addresses(&a, " , "));
 
     static const char *const wrong[] = {"", "a", "a:0", "a:65536", "a:1,b", "a:1/", "SSL://alice@a:1"};
     for (size_t i = 0; i < COUNT_OF(wrong); i++)
