@@ -218,7 +218,8 @@ static const char *resolve_variables(struct properties_result *r, const struct p
 
         struct resolved_value resolved = properties_resolve(r->arena, context, *all, s.value);
         if (!resolved.problem && resolved.value.len == 0 && s.value.len > 0 && protects_connection(s.key))
-            resolved.problem = "its variable is empty; give it a value, or remove the ${...}";
+            resolved.problem =
+                "its variable is empty; give it a value, or write the value itself into the file";
         if (resolved.problem && !is_dispensable(*all, s.key))
             return needed((char *)arena_printf(r->arena, "%s: %s", s.key.ptr, resolved.problem).ptr);
 
