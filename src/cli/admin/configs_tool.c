@@ -38,6 +38,36 @@ static const struct entity_kind {
     {"brokers", "broker", ARG_CONFIGS_BROKER, ENTITY_BROKER, SOURCE_BROKER},
 };
 
+/* The settings whose default for all topics has another name. A test compares them with kafka/configs. */
+static const struct setting_names {
+    const char *of_topic, *of_broker;
+} setting_names[] = {
+    {"cleanup.policy", "log.cleanup.policy"},
+    {"delete.retention.ms", "log.cleaner.delete.retention.ms"},
+    {"file.delete.delay.ms", "log.segment.delete.delay.ms"},
+    {"flush.messages", "log.flush.interval.messages"},
+    {"flush.ms", "log.flush.interval.ms"},
+    {"index.interval.bytes", "log.index.interval.bytes"},
+    {"local.retention.bytes", "log.local.retention.bytes"},
+    {"local.retention.ms", "log.local.retention.ms"},
+    {"max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"},
+    {"max.message.bytes", "message.max.bytes"},
+    {"message.timestamp.after.max.ms", "log.message.timestamp.after.max.ms"},
+    {"message.timestamp.before.max.ms", "log.message.timestamp.before.max.ms"},
+    {"message.timestamp.type", "log.message.timestamp.type"},
+    {"min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio"},
+    {"min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms"},
+    {"preallocate", "log.preallocate"},
+    {"remote.copy.lag.bytes", "log.remote.copy.lag.bytes"},
+    {"remote.copy.lag.ms", "log.remote.copy.lag.ms"},
+    {"retention.bytes", "log.retention.bytes"},
+    {"retention.ms", "log.retention.ms"},
+    {"segment.bytes", "log.segment.bytes"},
+    {"segment.index.bytes", "log.index.size.max.bytes"},
+    {"segment.jitter.ms", "log.roll.jitter.ms"},
+    {"segment.ms", "log.roll.ms"},
+};
+
 struct config_entity {
     const struct entity_kind *kind;
     const char *name; /* NULL: each one; "": the defaults of all brokers */
@@ -340,6 +370,17 @@ static void describe(struct admin_tool *t, struct config_entity e, bool is_named
 
 /* ---- alter ---- */
 
+/* Also for a deletion, which a broker confirms for any key. */
+static void note_other_name(int8_t type, struct str key) {
+    for (const struct setting_names *n = setting_names; n < setting_names + COUNT_OF(setting_names); n++) {
+        if (type == ENTITY_BROKER && str_equal(key, str_of(n->of_topic)))
+            report_note("%s is a setting of a topic. For the default of all topics, use %s", n->of_topic,
+                        n->of_broker);
+        if (type == ENTITY_TOPIC && str_equal(key, str_of(n->of_broker)))
+            report_note("%s is a setting of a broker. For one topic, use %s", n->of_broker, n->of_topic);
+    }
+}
+
 /* The request has only the edits, and the broker applies them together. */
 static void alter(struct admin_tool *t, struct config_entity e,
                   struct incremental_alter_configs_req_resource edits) {
@@ -360,6 +401,9 @@ static void alter(struct admin_tool *t, struct config_entity e,
         printf("Completed updating config for %s.\n", title_of(t, e));
     else
         puts("Completed updating default config for brokers in the cluster.");
+
+    for (int32_t i = 0; i < edits.configs_count; i++)
+        note_other_name(e.kind->type, edits.configs[i].name);
 }
 
 /* ---- the command ---- */
