@@ -11,6 +11,7 @@
 #include "users/users.h"
 
 #define LIST_BYTES_MAX ((size_t)64 << 20)
+#define QUOTED_BYTES   (4 * IGGY_USERNAME_BYTES_MAX + sizeof "'User:'")
 
 /* The places in app_command.options. */
 enum user_option { OPTION_LOGIN, OPTION_LOGIN_FILE, OPTION_NEW_FILE, OPTION_OLD_FILE, OPTION_PERMISSIONS };
@@ -69,6 +70,19 @@ static int job_run(const struct config *config, const struct invocation *call,
     arena_release(&job.user_memory);
     explicit_bzero(&job, sizeof job);
     return code;
+}
+
+/* The prefix and the user's name as one word for a shell, which would turn "app$1" into another user. */
+static const char *job_quoted_name(const struct user_job *job, const char *prefix, char out[QUOTED_BYTES]) {
+    assert(strlen(prefix) <= strlen("User:") && strlen(job->name) <= IGGY_USERNAME_BYTES_MAX);
+    const char *quote = strpbrk(job->name, "$`\\\"!") ? "'" : "\"";
+    char *to = stpcpy(stpcpy(out, quote), prefix);
+
+    for (const char *c = job->name; *c; c++)
+        to = *c == *quote ? stpcpy(to, "'\\''") : mempcpy(to, c, 1);
+
+    stpcpy(to, quote);
+    return out;
 }
 
 /* ---- list ---- */
@@ -148,10 +162,11 @@ static int list_users(struct user_job *job) {
 /* ---- add ---- */
 
 static void print_how_to_grant(const struct user_job *job) {
+    char word[QUOTED_BYTES];
     printf("The user has no permissions. To let it produce to and consume from every topic, run this with\n"
            "the same settings and --login options:\n"
-           "  iggy-gateway-kafka users grant \"%s\" --permissions send_messages,poll_messages\n",
-           job->name);
+           "  iggy-gateway-kafka users grant %s --permissions send_messages,poll_messages\n",
+           job_quoted_name(job, "", word));
     if (job->config->backend != BACKEND_EMBEDDED) {
         puts("Kafka clients authenticate with PLAIN.");
         return;
@@ -160,8 +175,8 @@ static void print_how_to_grant(const struct user_job *job) {
     printf(
         "For one topic, run this instead, as a user who may change ACLs:\n"
         "  iggy-gateway-kafka acls --bootstrap-server HOST:PORT --command-config admin.properties --add \\\n"
-        "    --allow-principal \"User:%s\" --producer --consumer --topic TOPIC --group GROUP\n",
-        job->name);
+        "    --allow-principal %s --producer --consumer --topic TOPIC --group GROUP\n",
+        job_quoted_name(job, "User:", word));
 }
 
 static int add_user(struct user_job *job) {
@@ -319,9 +334,18 @@ static int delete_user(struct user_job *job) {
 
     printf("Deleted the user %s at %s.\n", job->name, job->session.address);
     puts("Tokens and certificates with this name are refused too. To end only a password, use users passwd.");
+
+    /* Without a principal, acls --remove takes the ACLs of all users. Without an operation, it takes only All. */
+    char word[QUOTED_BYTES];
+    const char *principal = job_quoted_name(job, "User:", word);
     if (job->config->backend == BACKEND_EMBEDDED)
-        puts("ACLs stay, and hold for the next user with this name. "
-             "iggy-gateway-kafka acls --remove removes them.");
+        printf(
+            "ACLs stay, and hold for the next user with this name. To list them, and to remove one, run "
+            "these\n"
+            "with --bootstrap-server and --command-config:\n"
+            "  iggy-gateway-kafka acls --list --principal %s\n"
+            "  iggy-gateway-kafka acls --remove --allow-principal %s --operation OPERATION --topic TOPIC\n",
+            principal, principal);
     return 0;
 }
 
