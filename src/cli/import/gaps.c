@@ -46,7 +46,8 @@ static void check_deleted(struct import_run *r, struct import_part *p) {
                       "the record at offset %" PRId64 " of the target (%" PRId64
                       " on the source) is missing there: the target has deleted %" PRId64
                       " records that the source keeps. To go on without them, copy with --accept-gaps=%s",
-                      first, part_origin(r, p, first), p->target.start - first, t->name);
+                      first, part_origin(r, p, first), p->target.start - first,
+                      name_pattern_of_topic(&r->arena, t->name));
         run_advise_new_copy();
     }
 }
@@ -120,23 +121,24 @@ static void check_start(struct import_run *r, struct import_part *p, const char 
     if ((known.first <= gap.first && known.end >= gap.end) || gaps_accept(r, p, gap))
         return;
 
+    const char *pattern = name_pattern_of_topic(&r->arena, p->topic->name);
     if (reader)
         run_stop_part(r, p,
                       "the source has deleted the offsets %" PRId64 " to %" PRId64
                       " before they were copied, and before the group %s had read them. Name an unused group "
                       "in --exclude-groups. To go on without them, copy with --accept-gaps=%s",
-                      gap.first, gap.end - 1, reader, p->topic->name);
+                      gap.first, gap.end - 1, reader, pattern);
     else if (may_have_old_keys)
         run_stop_part(r, p,
                       "the source has deleted the offsets %" PRId64 " to %" PRId64
                       " before they were copied, and they may have replaced or deleted keys that the target "
                       "has. To go on without them, copy with --accept-gaps=%s",
-                      gap.first, gap.end - 1, p->topic->name);
+                      gap.first, gap.end - 1, pattern);
     else
         run_defer_part(r, p,
                        "the source has deleted records before they were copied, and a group that cannot be "
                        "read may need them. To go on without them, copy with --accept-gaps=%s",
-                       p->topic->name);
+                       pattern);
 }
 
 void gaps_check_source(struct import_run *r) {

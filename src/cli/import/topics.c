@@ -45,8 +45,11 @@ static bool sort_out(struct import_run *r, const struct import_side *side, struc
                 r, item->topic, "the %s refuses to %s it: %s%s", side->name, verbs[e->action], item->reason,
                 item->error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ? permissions[e->action] : "");
         } else if (side_error_is_of_server(item->error)) {
-            run_defer(r, &item->topic->row, "the %s does not %s the topic %s: %s", side->name,
-                      verbs[e->action], item->name, item->reason);
+            /* A topic that exists but was not listed is new, or hidden from this user. */
+            const bool may_be_hidden = item->error == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS;
+            run_defer(r, &item->topic->row, "the %s does not %s the topic %s: %s%s", side->name,
+                      verbs[e->action], item->name, item->reason,
+                      may_be_hidden ? " (the user needs Describe to see it)" : "");
             topic_skip(item->topic);
         } else {
             run_repeat(r, "the %s does not %s the topic %s: %s", side->name, verbs[e->action], item->name,

@@ -140,6 +140,13 @@ static bool has_same_metadata(const struct position_change *c) {
     return a.len == b.len && (a.len == 0 || memcmp(a.ptr, b.ptr, (size_t)a.len) == 0);
 }
 
+/* Follows each advice to delete a group. The command groups cannot delete a single position. */
+static void warn_of_deletion(void) {
+    report_note(
+        "deleting a group on the target deletes its positions in all topics, and the next copy sets only "
+        "those that the source has in the selected topics. Look at them first with groups --describe");
+}
+
 /* Reports a difference that no run removes. It is an error only for --verify. */
 static void report_lasting(struct import_run *r, struct verdict_row *row, const struct import_part *p,
                            const char *what) {
@@ -164,6 +171,9 @@ static void report_difference(struct import_run *r, struct verdict_row *row, con
                  verdict == POSITION_MOVED
                      ? ". Delete the group on the target and copy again, or name it in --exclude-groups"
                      : "");
+
+    if (c->current.offset != OFFSET_NONE && verdict == POSITION_MOVED)
+        warn_of_deletion();
 }
 
 /* The target's segments differ from the source's in size and in age, so its retention can be ahead. */
@@ -213,6 +223,7 @@ static bool plan_group(struct import_run *r, struct moved_group *g, const struct
                 "group %s has moved on the target, to offset %" PRId64 " of the topic %s, partition %d, so "
                 "its positions stay. Leave it out with --exclude-groups, or delete it there to set it again",
                 g->name, c.current.offset, p->topic->name, (int)p->index);
+            warn_of_deletion();
             return false;
         }
         if (source->offset > p->source.end && !g->is_active)
@@ -245,11 +256,12 @@ static void check_leftovers(struct import_run *r, struct verdict_row *row, const
         if (state_position(r->job->state, target->name, p->saved.id).wanted == target->positions[i].offset)
             report_lasting(r, row, p,
                            "the source has no position any more. The target keeps the copied one until you "
-                           "delete it there");
+                           "delete the group there and copy again");
         else
             report_lasting(r, row, p,
-                           "only the target has a position, so the group can skip records. Delete it there, "
-                           "or name the group in --exclude-groups");
+                           "only the target has a position, so the group can skip records. Delete the group "
+                           "there and copy again, or name it in --exclude-groups");
+        warn_of_deletion();
     }
 }
 
