@@ -211,6 +211,9 @@ int main(int argc, char **argv) {
         code = options[OPTION_TRANSLATE] ? translate(&job) : import(&job);
     state_close(job.state);
 
+    /* A closed standard output is no failure of a command that has done its work. */
+    const bool is_flushed = fflush(stdout) == 0 || errno == EBADF;
+
     /* librdkafka's threads still run, and waiting for them can take seconds. */
-    _exit(fflush(stdout) == 0 ? code : EXIT_FAILURE);
+    _exit(is_flushed ? code : EXIT_FAILURE);
 }

@@ -2,6 +2,7 @@
 
 import contextlib
 import fcntl
+import os
 import random
 import secrets
 import signal
@@ -213,6 +214,17 @@ def test_a_full_disk_commits_nothing(topic):
     with open("/dev/full", "wb") as full:
         assert "No space left" in topic.run("consume --group @ --from-beginning", stdout=full, code=1)[1]
     assert topic.committed() == 0
+
+
+def test_a_closed_output_commits_nothing_and_fails_no_other_command(topic):
+    topic.write([b"tea"])
+    closed = {"preexec_fn": lambda: os.close(1)}
+    assert "output cannot be written" in topic.run("consume --group @ --from-beginning --max-messages 1", code=1, **closed)[1]
+    assert topic.committed() == 0
+
+    topic.run("topics --describe", **closed)
+    topic.run("consume --group @ --max-messages 1", stdout=subprocess.DEVNULL)
+    assert topic.committed() == 1
 
 
 def test_a_commit_that_fails_fails_the_command(deploy, stack):
