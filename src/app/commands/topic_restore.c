@@ -50,7 +50,7 @@ static int refuse_missing(const char *backup, struct store_selection *s) {
 
     if (!s->other_stream[0])
         return commands_fail(EXIT_FAILURE,
-                             "%s has no topic %s. Check the name, or take another backup" UNCHANGED, backup,
+                             "%s has no topic %s. Check the name, or use another backup" UNCHANGED, backup,
                              s->topic);
     return commands_fail(EXIT_FAILURE,
                          "%s has the topic %s in the stream %s, not in %s. If that is the broker's stream, "
