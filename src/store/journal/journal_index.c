@@ -159,7 +159,7 @@ void journal_index_release(struct journal_index *x) {
 
 bool journal_index_is_current(const struct journal_index *x, int dir_fd) {
     for (int32_t i = 0; i < x->files_count; i++)
-        if (faccessat(dir_fd, x->files[i].name, F_OK, 0) != 0)
+        if (file_find(dir_fd, x->files[i].name) == ST_NOT_FOUND)
             return false;
     return true;
 }
