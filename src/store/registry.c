@@ -87,6 +87,10 @@ bool store_stream_by_id(struct store *store, uint32_t id, struct stream_info *ou
     return found;
 }
 
+bool topic_stream(const struct topic *t, struct stream_info *out) {
+    return store_stream_by_id(container_of(t->env, struct store, env), t->number.stream_id, out);
+}
+
 uint32_t registry_streams_count(struct registry *r) {
     pthread_rwlock_rdlock(&r->lock);
     uint32_t count = HASH_CNT(by_id, r->streams);

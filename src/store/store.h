@@ -213,6 +213,7 @@ enum status store_topics_in(struct store *s, uint32_t stream_id, struct topic **
 struct topic *topic_ref(struct topic *t);
 void topic_unref(struct topic *t); /* takes NULL */
 const struct topic_info *topic_info(const struct topic *t);
+bool topic_stream(const struct topic *t, struct stream_info *out); /* false: the stream was deleted */
 bool topic_deleted(const struct topic *t);
 int32_t topic_partitions_count(const struct topic *t);
 /* valid while the topic is held. NULL: none */

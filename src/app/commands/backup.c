@@ -117,16 +117,17 @@ static int run(const struct config *config, const struct invocation *call) {
 
     fflush(stdout);
     if (!target && call->operand)
-        return commands_fail(EXIT_FAILURE,
-                             "%s has %" PRId64
-                             " damaged file%s. For a backup, use another one. For a broker's "
-                             "directory, keep a new backup, stop the broker, and run `" STORE_REPAIR_COMMAND
-                             "`. " NAME_THE_DIRECTORY,
-                             work.data_dir, work.damaged_count, plural(work.damaged_count));
+        return commands_fail(
+            EXIT_FAILURE,
+            "%s has %" PRId64 " damaged file%s. For a backup, use another one. For a broker's "
+            "directory, make a new backup, then stop the broker, and run `" STORE_REPAIR_COMMAND
+            " --from=BACKUP`. " NAME_THE_DIRECTORY,
+            work.data_dir, work.damaged_count, plural(work.damaged_count));
     return commands_fail(target ? EXIT_CORRUPTION : EXIT_FAILURE,
-                         "keep a new backup, stop the server, and run `" STORE_REPAIR_COMMAND
-                         "`: %s has %" PRId64 " damaged file%s",
-                         work.data_dir, work.damaged_count, plural(work.damaged_count));
+                         "%sstop the server, and run `" STORE_REPAIR_COMMAND
+                         " --from=%s` with the same settings: %s has %" PRId64 " damaged file%s",
+                         target ? "" : "make a new backup, then ", target ? target : "BACKUP", work.data_dir,
+                         work.damaged_count, plural(work.damaged_count));
 }
 
 const struct app_command backup_command = {

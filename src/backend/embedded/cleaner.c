@@ -93,11 +93,11 @@ static void pass_report(struct cleaner *c, const struct topic *t, const struct c
 
     counter_add(&c->removed_records, job->removed_records);
     counter_add(&c->passes, 1);
-    log_line_limited(LOG_INFO, "store", "partition compacted", LSTR("topic", topic_info(t)->name_str),
+    log_line_limited(LOG_INFO, "store", "partition compacted", LNAME("topic", topic_info(t)->name_str),
                      LINT("partition", partition_index(job->partition)),
                      LINT("replaced_bytes", job->old_bytes), LINT("written_bytes", job->new_bytes),
                      LINT("removed_records", job->removed_records), LINT("ms", us / 1000),
-                     LTEXT("key_map_full", job->wait_ms == 0 ? "yes" : "no"));
+                     LTEXT("key_map_full", job->wait_ms == 0 ? "yes" : "no"), LSTREAM(t));
 }
 
 /* Returns the milliseconds until the partition's next turn; 0: at once. */

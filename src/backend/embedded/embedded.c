@@ -226,15 +226,15 @@ static void partition_upkeep(struct embedded *b, struct topic *t, struct partiti
         return;
     enum status st = partition_open(p, &cut);
     if (cut > 0)
-        log_line(LOG_WARN, "store", "a half-written end was cut", LSTR("topic", topic_info(t)->name_str),
-                 LINT("partition", partition_index(p)), LINT("bytes", cut));
+        log_line(LOG_WARN, "store", "a half-written end was cut", LNAME("topic", topic_info(t)->name_str),
+                 LINT("partition", partition_index(p)), LINT("bytes", cut), LSTREAM(t));
 
     int32_t rewound = partition_take_rewound(p);
     if (rewound > 0)
         log_line(LOG_WARN, "store",
                  "records that were not synced are lost; committed offsets were moved back to the end",
-                 LSTR("topic", topic_info(t)->name_str), LINT("partition", partition_index(p)),
-                 LINT("commits", rewound));
+                 LNAME("topic", topic_info(t)->name_str), LINT("partition", partition_index(p)),
+                 LINT("commits", rewound), LSTREAM(t));
 
     if (st == ST_READ_ONLY)
         atomic_store(&writer_of(p)->failure, st);
@@ -252,10 +252,10 @@ static void partition_upkeep(struct embedded *b, struct topic *t, struct partiti
     if (st && st != ST_NOT_FOUND)
         report_failure(t, p, "retention failed", st);
     if (!st && keep.ms >= 0)
-        report_blocked_retention(b, t, p, keep.ms);
+        report_blocked_retention(t, p, keep.ms);
     if (dropped > 0)
-        log_line(LOG_INFO, "store", "segments dropped by retention", LSTR("topic", topic_info(t)->name_str),
-                 LINT("partition", partition_index(p)), LINT("segments", dropped));
+        log_line(LOG_INFO, "store", "segments dropped by retention", LNAME("topic", topic_info(t)->name_str),
+                 LINT("partition", partition_index(p)), LINT("segments", dropped), LSTREAM(t));
 
     partition_producers_upkeep(b, t, p, NULL);
     if (partition_end(p) > partition_start(p) && rules_of_topic(b, t).compacts)

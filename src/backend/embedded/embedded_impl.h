@@ -263,15 +263,26 @@ enum status gaps_find_last(struct partition *p, int64_t count, int64_t *offset_o
 
 /* ---- report.c: log lines ---- */
 
+/*
+ * The field `stream`, for each line whose topic can be in any stream: Kafka's tools would find another topic
+ * of that name. The field borrows from `memory`, and is empty if the stream was deleted.
+ */
+struct log_field report_stream_field(const struct topic *t, struct stream_info *memory);
+#define LSTREAM(t) report_stream_field((t), &(struct stream_info){0})
+
 /* Log that something failed with st in this thread. At most one line a second for all partitions. */
 void report_failure(const struct topic *t, const struct partition *p, const char *what, enum status st);
 
 /* In the upkeep: warn if future timestamps block retention. At most one line a day for a partition. */
-void report_blocked_retention(struct embedded *b, const struct topic *t, struct partition *p,
-                              int64_t retention_ms);
+void report_blocked_retention(const struct topic *t, struct partition *p, int64_t retention_ms);
 
-/* The field `solution` of the lines about corruption. */
-#define REPAIR_SOLUTION "stop the server and run " STORE_REPAIR_COMMAND
+/*
+ * The field `solution` of the lines about corrupt records. The backup comes first, because a stop deletes the
+ * journal, which may have their only good copy.
+ */
+#define REPAIR_SOLUTION                                                                                  \
+    "run iggy-gateway-kafka backup NEW_DIR, and only then stop the server and run " STORE_REPAIR_COMMAND \
+    " --from=NEW_DIR"
 
 /* store_settings.on_read_failure. At most one line a second of each kind. */
 void report_read_failure(const char *path, const char *cause, bool is_rebuilt);

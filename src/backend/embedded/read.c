@@ -103,13 +103,13 @@ static enum status part_convert(struct read_state *state, struct backend_read_pa
     enum status st = convert_read(&c, &s->data, &s->converted);
     if (c.skipped_count > 0)
         log_line_limited(LOG_WARN, "store", "messages that can't be Kafka records were passed over",
-                         LSTR("topic", topic_info(s->topic)->name_str), LINT("partition", part->partition),
+                         LNAME("topic", topic_info(s->topic)->name_str), LINT("partition", part->partition),
                          LINT("messages", c.skipped_count),
                          LINT("messages_since_start",
                               atomic_fetch_add(&b->skipped_count, c.skipped_count) + c.skipped_count));
     if (st == ST_UNMAPPABLE)
         log_line_limited(LOG_WARN, "store", "a message that can't be a Kafka record stops the partition",
-                         LSTR("topic", topic_info(s->topic)->name_str), LINT("partition", part->partition),
+                         LNAME("topic", topic_info(s->topic)->name_str), LINT("partition", part->partition),
                          LINT("offset", part->offset), LTEXT("setting", "IGGY_KAFKA_UNMAPPABLE"));
     if (!s->converted.borrows)
         store_read_release(&s->data);

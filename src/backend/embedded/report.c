@@ -11,6 +11,10 @@
 #define BLOCKED_PERIOD_MS       INT64_C(86400000)
 #define BLOCKED_TOPIC_LINES_MAX 10 /* in a minute; the other partitions follow later */
 
+struct log_field report_stream_field(const struct topic *t, struct stream_info *memory) {
+    return LNAME("stream", str_of(topic_stream(t, memory) ? memory->name : ""));
+}
+
 void report_failure(const struct topic *t, const struct partition *p, const char *what, enum status st) {
     char path[STORE_PATH_BYTES];
     partition_path(p, path);
@@ -19,12 +23,12 @@ void report_failure(const struct topic *t, const struct partition *p, const char
                             ? "the disk failed earlier; check it, then restart the server"
                         : st == ST_CORRUPT ? "stored data is damaged; " REPAIR_SOLUTION
                                            : store_cause(st);
-    log_line_limited(LOG_ERROR, "store", what, LSTR("topic", topic_info(t)->name_str),
-                     LINT("partition", partition_index(p)), LTEXT("path", path), LTEXT("cause", cause));
+    log_line_limited(LOG_ERROR, "store", what, LNAME("topic", topic_info(t)->name_str),
+                     LINT("partition", partition_index(p)), LTEXT("path", path), LTEXT("cause", cause),
+                     LSTREAM(t));
 }
 
-void report_blocked_retention(struct embedded *b, const struct topic *t, struct partition *p,
-                              int64_t retention_ms) {
+void report_blocked_retention(const struct topic *t, struct partition *p, int64_t retention_ms) {
     static struct log_window window = LOG_WINDOW_INIT;
     struct partition_writer *w = writer_of(p);
     const int64_t now_ms = clock_ms(), wall_ms = clock_wall_ms();
@@ -39,15 +43,10 @@ void report_blocked_retention(struct embedded *b, const struct topic *t, struct 
     if (!log_window_pass(&window, shares, now_ms, &postponed))
         return;
 
-    struct stream_info stream;
-    if (!store_stream_by_id(b->store, topic_info(t)->stream_id, &stream))
-        return;
-
     w->next_blocked_report_ms = now_ms + BLOCKED_PERIOD_MS;
     log_line(LOG_WARN, "store", "a timestamp in the future blocks retention", LNAME("topic", topic),
              LINT("partition", partition_index(p)), LINT("timestamp_ms", blocker.timestamp_ms),
-             LINT("clock_ms", wall_ms), LINT("before_offset", blocker.end_offset),
-             LNAME("stream", str_of(stream.name)));
+             LINT("clock_ms", wall_ms), LINT("before_offset", blocker.end_offset), LSTREAM(t));
 }
 
 void report_read_failure(const char *path, const char *cause, bool is_rebuilt) {
@@ -135,7 +134,8 @@ void report_recovery(const struct store *s) {
         log_line(LOG_ERROR, "store",
                  "damaged journal; after a power cut, acknowledged records may be missing",
                  LTEXT("file", damage.file), LINT("byte", damage.byte),
-                 LTEXT("cause", store_damage_cause(&damage)), LTEXT("solution", REPAIR_SOLUTION));
+                 LTEXT("cause", store_damage_cause(&damage)),
+                 LTEXT("solution", "run iggy-gateway-kafka verify DATA_DIR"));
 }
 
 void report_disk(const char *path, int64_t free_bytes, int64_t total_bytes, int *steps) {
@@ -156,8 +156,8 @@ void report_damage(struct embedded *b, const struct topic *t, struct partition *
     if (!partition_damage(p, &damage) ||
         !log_limit_pass(&writer_of(p)->damage_limit, DAMAGE_PERIOD_MS, &suppressed))
         return;
-    log_line(LOG_ERROR, "store", "damaged segment", LSTR("topic", topic_info(t)->name_str),
+    log_line(LOG_ERROR, "store", "damaged segment", LNAME("topic", topic_info(t)->name_str),
              LINT("partition", partition_index(p)), LINT("offset", damage.offset), LTEXT("file", damage.file),
              LINT("byte", damage.byte), LTEXT("cause", store_damage_cause(&damage)),
-             LTEXT("solution", REPAIR_SOLUTION), LINT("suppressed", suppressed));
+             LTEXT("solution", REPAIR_SOLUTION), LSTREAM(t), LINT("suppressed", suppressed));
 }

@@ -25,7 +25,7 @@ TEST(damaged_data_are_logged_with_their_place_once_a_minute) {
     struct bytes batch = make_batch(1, 100, TIMESTAMP_MS);
     for (int64_t i = 0; i < 3; i++)
         CHECK_EQ(append_records(&rig, "orders", 1, 1, 100, TIMESTAMP_MS), i);
-    char folder[STORE_PATH_BYTES], expected[STORE_PATH_BYTES + 256];
+    char folder[STORE_PATH_BYTES], expected[STORE_PATH_BYTES + 512];
     folder_of_orders(&rig, folder);
     const int stored_bytes = 48 + batch.len; /* the header of docs/internals/STORE.md */
     free_batch(batch);
@@ -35,9 +35,9 @@ TEST(damaged_data_are_logged_with_their_place_once_a_minute) {
     close(fd);
     snprintf(expected, sizeof expected,
              "\"damaged segment\" topic=\"orders\" partition=1 offset=1 file=%s/%020d.log byte=%d "
-             "cause=\"stored data fails its check\" solution=\"stop the server and run iggy-gateway-kafka "
-             "repair\" "
-             "suppressed=0\n",
+             "cause=\"stored data fails its check\" solution=\"run iggy-gateway-kafka backup NEW_DIR, and "
+             "only then stop the server and run iggy-gateway-kafka repair --from=NEW_DIR\" "
+             "stream=\"kafka\" suppressed=0\n",
              folder, 0, stored_bytes);
     test_stderr_begin();
     for (int i = 0; i < 2; i++) {
@@ -76,7 +76,7 @@ TEST(a_failed_append_is_logged_with_its_folder_and_the_error_of_the_system) {
     CHECK_EQ(part.status, ST_NO_SPACE);
     snprintf(expected, sizeof expected,
              "\"append failed\" topic=\"orders\" partition=1 path=%s cause=\"File too large\" "
-             "suppressed=0\n",
+             "stream=\"kafka\" suppressed=0\n",
              folder);
     CHECK(line != NULL);
     CHECK_TEXT(line, expected);

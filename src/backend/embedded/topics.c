@@ -70,13 +70,13 @@ static enum status topic_create(struct embedded *b, const struct store_topic_new
     struct topic *t;
     enum status st = store_topic_create(b->store, topic, &t);
     if (st && st != ST_EXISTS && st != ST_POLICY)
-        log_line_limited(LOG_ERROR, "store", "topic not created", LSTR("topic", topic->name),
+        log_line_limited(LOG_ERROR, "store", "topic not created", LNAME("topic", topic->name),
                          LTEXT("cause", status_text(st)));
     if (st)
         return st;
     *id_out = topic_info(t)->id;
     topic_unref(t);
-    log_line(LOG_INFO, "store", "topic created", LSTR("topic", topic->name),
+    log_line(LOG_INFO, "store", "topic created", LNAME("topic", topic->name),
              LINT("partitions", topic->partitions_count));
     namesakes_check(b->store, b->stream, topic->name, true);
     return ST_OK;
@@ -197,10 +197,10 @@ static enum status delete_one(struct embedded *b, struct topic *t, void *user, v
         return ST_TIMED_OUT;
     enum status st = store_topic_delete(b->store, t);
     if (!st)
-        log_line(LOG_INFO, "store", "topic deleted", LSTR("topic", name));
+        log_line(LOG_INFO, "store", "topic deleted", LNAME("topic", name), LSTREAM(t));
     else if (st != ST_NOT_FOUND)
-        log_line_limited(LOG_ERROR, "store", "topic not deleted", LSTR("topic", name),
-                         LTEXT("cause", status_text(st)));
+        log_line_limited(LOG_ERROR, "store", "topic not deleted", LNAME("topic", name),
+                         LTEXT("cause", status_text(st)), LSTREAM(t));
     return st;
 }
 
@@ -254,7 +254,7 @@ static enum status configure_one(struct embedded *b, struct topic *t, void *user
         st = clock_ms() >= call->deadline_ms ? ST_TIMED_OUT : configure_try(b, t, call, part, &raced);
     }
     if (!st && !call->validate_only)
-        log_line(LOG_INFO, "store", "topic settings changed", LSTR("topic", part->topic),
+        log_line(LOG_INFO, "store", "topic settings changed", LNAME("topic", part->topic),
                  LINT("changes", part->changes_count));
     return st;
 }
@@ -312,10 +312,10 @@ static enum status trim_one(struct embedded *b, struct topic *t, void *user, voi
     int64_t before = partition_start(p);
     enum status st = partition_trim(p, part->offset, &part->start_offset);
     if (st && st != ST_NOT_FOUND && st != ST_OUT_OF_RANGE)
-        log_line_limited(LOG_ERROR, "store", "records not deleted", LSTR("topic", topic_info(t)->name_str),
+        log_line_limited(LOG_ERROR, "store", "records not deleted", LNAME("topic", topic_info(t)->name_str),
                          LINT("partition", part->partition), LTEXT("cause", status_text(st)));
     if (!st && part->start_offset > before)
-        log_line(LOG_DEBUG, "store", "records deleted", LSTR("topic", topic_info(t)->name_str),
+        log_line(LOG_DEBUG, "store", "records deleted", LNAME("topic", topic_info(t)->name_str),
                  LINT("partition", part->partition), LINT("start", part->start_offset));
     return st;
 }

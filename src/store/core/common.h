@@ -8,6 +8,12 @@
 #define STORE_REPAIR_COMMAND "iggy-gateway-kafka repair"
 
 /*
+ * The length of a message without its last sentence, if that advises a repair. Such advice is for the broker's
+ * data directory, and does harm there if the message is about a backup.
+ */
+int store_length_without_advice(const char *text);
+
+/*
  * The marker file of a catalog rollback. Until the operator deletes the file, no setting may cause the
  * deletion of records.
  */

@@ -24,8 +24,8 @@ enum status backup_source_init(struct backup_source *b, const char *path, struct
     if (st)
         return store_refuse(
             error, st,
-            "%s: use another backup, or repair a copy of this one first. Its catalog can't be used: %s", path,
-            b->catalog.reason);
+            "%s: use another backup, or repair a copy of this one first. Its catalog can't be used: %.*s",
+            path, store_length_without_advice(b->catalog.reason), b->catalog.reason);
 
     st = file_open(b->dir_fd, OFFSETS_FILE, O_RDONLY, &b->offsets_fd);
     if (st && st != ST_NOT_FOUND)

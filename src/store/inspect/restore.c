@@ -140,10 +140,13 @@ static enum status check_places(struct restore_run *r) {
 
 static enum status check_is_sound(const struct restore_run *r, enum status st) {
     /* The advice of a corrupt catalog names no directory, so the operator would repair the broker's. */
-    if (st == ST_CORRUPT && strstr(r->call->error.text, STORE_REPAIR_COMMAND))
-        r->call->damage(r->call->user, r->call->error.text);
-    else if (st || r->call->damaged_count == 0)
+    char *text = r->call->error.text;
+    if (st == ST_CORRUPT && strstr(text, STORE_REPAIR_COMMAND)) {
+        text[store_length_without_advice(text)] = '\0';
+        r->call->damage(r->call->user, text);
+    } else if (st || r->call->damaged_count == 0) {
         return st;
+    }
 
     return store_refuse(&r->call->error, ST_CORRUPT,
                         "%s is corrupt. Use another backup, or run `" STORE_REPAIR_COMMAND
