@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.operations.commands.inspection import fails, run, succeeds
+from tests.operations.commands.inspection import consumer_of, fails, read_all, run, succeeds
 from tests.storage.durability.load import fetch
-from tests.storage.repair.directories import RECORDS, flip, flip_batch, overwrite, served, server_on, value, write_batches
-from tests.support.asks import connect
+from tests.storage.repair.directories import RECORDS, flip, overwrite, segment, server_on, value
+from tests.support.asks import connect, write
 from tests.support.direct import CREATE_TOPIC
 from tests.support.permissions import Root
 from tests.support.wait import wait_until
@@ -18,6 +18,16 @@ from tests.support.wire import ident, name, to_partition
 
 CREATE_STREAM = 128
 STEPS = r"new backup|stop the server|(?<=iggy-gateway-kafka )(?:backup \w+|repair(?: --from=[^\s`\"]+)?)"
+
+
+def is_in_journal(data, content):
+    return any(content in path.read_bytes() for path in data.glob("journal-" + "?" * 16))
+
+
+def uses_journal(conn, data):
+    """The files exist a moment before the broker writes to them."""
+    write(conn, "other", [b"a probe"])
+    return is_in_journal(data, b"a probe")
 
 
 def advice_of_the_log(server, _):
@@ -38,10 +48,11 @@ def test_the_advice_saves_a_record_whose_good_copy_is_in_the_journal(adviser, da
     target = str(tmp_path / "new")
     with server_on(data) as server:
         with connect(server) as conn:
-            write_batches(conn, 20, 1, topic="other")
-            wait_until(lambda: len(list(data.glob("journal-*"))) == 2, "the journal")
-            write_batches(conn, RECORDS, 2)
-        flip_batch(data, RECORDS)
+            wait_until(lambda: uses_journal(conn, data), "the journal")
+            for small in (b"twice on disk", b"latest"):  # on a slow disk, larger batches bypass the journal
+                write(conn, "t", [small])
+        assert is_in_journal(data, b"twice on disk")
+        flip(segment(data, 200), segment(data, 200).read_bytes().index(b"twice on disk"))
 
         for step in re.findall(STEPS, ADVISERS[adviser](server, target)):
             if step == "stop the server":
@@ -51,8 +62,8 @@ def test_the_advice_saves_a_record_whose_good_copy_is_in_the_journal(adviser, da
             else:
                 run(data, "backup", target)
 
-    with server_on(data) as server:
-        assert served(server) == (set(range(RECORDS + 20)), RECORDS + 20)
+    with server_on(data) as server, consumer_of(server) as consumer:
+        assert set(read_all(consumer, "t")[0]) == set(range(RECORDS + 2))
 
 
 @pytest.mark.parametrize("data", ["killed"], indirect=True)
