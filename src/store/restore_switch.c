@@ -53,8 +53,12 @@ bool restore_switch_replaces(const char *name) {
     return false;
 }
 
-bool restore_switch_is_pending(int dir_fd) {
-    return file_exists(dir_fd, GUARD_FILE) || file_exists(dir_fd, RESTORE_UNFINISHED_FOLDER);
+enum status restore_switch_check(int dir_fd) {
+    enum status st = file_find(dir_fd, GUARD_FILE);
+    if (st == ST_NOT_FOUND)
+        st = file_find(dir_fd, RESTORE_UNFINISHED_FOLDER);
+
+    return st == ST_NOT_FOUND ? ST_OK : st ? st : ST_IN_USE;
 }
 
 static enum status status_of(int result) {
@@ -71,7 +75,7 @@ enum status restore_switch_prepare(int dir_fd) {
 }
 
 enum status restore_switch_commit(int dir_fd) {
-    ASSERT_ALWAYS(!restore_switch_is_pending(dir_fd));
+    ASSERT_ALWAYS(restore_switch_check(dir_fd) != ST_IN_USE);
     enum status st = file_make_empty(dir_fd, GUARD_FILE);
     if (!st)
         st = file_sync_folder(dir_fd, ".");

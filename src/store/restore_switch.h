@@ -19,8 +19,8 @@
 /* Whether a restore replaces this name of a data directory. All other names stay, such as lost+found. */
 bool restore_switch_replaces(const char *name);
 
-/* Whether the directory's files are unusable until restore_switch_settle has run. */
-bool restore_switch_is_pending(int dir_fd);
+/* ST_IN_USE: the directory's files are unusable until restore_switch_settle has run. Other errors: they may be. */
+enum status restore_switch_check(int dir_fd) MUST_USE;
 
 /* Create RESTORE_PARTIAL_FOLDER, for the caller to fill its RESTORE_NEW. */
 enum status restore_switch_prepare(int dir_fd) MUST_USE;

@@ -1,4 +1,5 @@
 /* Changes of topics, in the catalog, the registry and the files. Memory is allocated before the catalog is written, and the change becomes visible after that. */
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -8,6 +9,7 @@
 
 #include "base/be.h"
 #include "base/mem.h"
+#include "store/core/file.h"
 #include "store/offsets.h"
 #include "store/partition.h"
 #include "store/store_impl.h"
@@ -47,12 +49,12 @@ static struct uuid derive_id(const struct uuid *cluster, struct topic_number num
 }
 
 /* The stream's next topic number. A number whose folder exists is skipped: after the catalog was replaced by an old copy, the folder belongs to another topic. */
-static uint32_t next_number(const struct store *s, const struct stream *stream) {
+static enum status next_number(const struct store *s, const struct stream *stream, uint32_t *out) {
     char path[64];
-    for (uint32_t number = stream->next_topic_id;; number++) {
-        snprintf(path, sizeof path, "topics/%u/%u", stream->id, number);
+    for (*out = stream->next_topic_id;; ++*out) {
+        snprintf(path, sizeof path, "topics/%u/%u", stream->id, *out);
         if (faccessat(s->env.dir_fd, path, F_OK, AT_SYMLINK_NOFOLLOW) != 0)
-            return number;
+            return errno == ENOENT || errno == ENOTDIR ? ST_OK : file_status(errno);
     }
 }
 
@@ -67,14 +69,20 @@ static enum status create_locked(struct store *s, const struct store_topic_new *
     if (limit_is_exceeded(&store_parts_limit, s->parts_count + 1 + topic->partitions_count,
                           LNAME("topic", topic->name)))
         return ST_POLICY;
+
+    uint32_t number;
+    enum status st = next_number(s, stream, &number);
+    if (st)
+        return st;
+
     struct catalog_topic row = {
-        .number = {stream->id, next_number(s, stream)},
+        .number = {stream->id, number},
         .name = topic->name,
         .partitions_count = topic->partitions_count,
         .created_us = s->env.settings.now_wall_ms() * 1000,
     };
     row.id = derive_id(&topic->cluster, row.number, row.created_us);
-    enum status st = store_topic_make(s, &row, &t);
+    st = store_topic_make(s, &row, &t);
     if (st)
         return st;
     atomic_load(&t->name)->info.created_change = store_changes_next(s);

@@ -13,10 +13,12 @@
 enum status backup_source_init(struct backup_source *b, const char *path, struct store_error *error) {
     *b = (struct backup_source){.dir_fd = -1, .offsets_fd = -1};
     enum status st = file_open(AT_FDCWD, path, O_RDONLY | O_DIRECTORY, &b->dir_fd);
+    if (!st)
+        st = restore_switch_check(b->dir_fd);
+    if (st == ST_IN_USE)
+        return store_refuse(error, ST_INVALID, "%s has an unfinished restore. Use another backup", path);
     if (st)
         return store_refuse(error, st, "%s: the backup can't be read: %s", path, store_cause(st));
-    if (restore_switch_is_pending(b->dir_fd))
-        return store_refuse(error, ST_INVALID, "%s has an unfinished restore. Use another backup", path);
     if (file_find(b->dir_fd, CATALOG_FILE) == ST_NOT_FOUND)
         return store_refuse(error, ST_INVALID, "%s is not a backup: " CATALOG_FILE " is missing", path);
 

@@ -104,7 +104,11 @@ static enum status check_is_data(const struct folder_walk *w) {
 /* Without the lock, a restore can exchange the files at any time, and the walk would then see both states. */
 static enum status check_no_restore(const struct folder_walk *w) {
     struct stat first, now;
-    if (restore_switch_is_pending(w->dir_fd))
+    const enum status st = restore_switch_check(w->dir_fd);
+    if (st && st != ST_IN_USE)
+        return store_refuse(&w->call->error, st, "%s: can't tell whether a restore is running: %s",
+                            w->call->data_dir, store_cause(st));
+    if (st)
         return store_refuse(&w->call->error, ST_IN_USE,
                             "%s: a restore is running, or was interrupted. Start the broker, which ends an "
                             "interrupted one, or repeat the restore",

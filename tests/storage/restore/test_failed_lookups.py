@@ -67,6 +67,18 @@ def test_the_next_start_removes_the_files_of_a_deleted_topic(data):
     succeeds(data, "verify")
 
 
+def test_a_new_topic_takes_no_folder_that_may_be_in_use(data):
+    with server_on(data).start(without_lookup(*(f"topics/1/{n}" for n in range(2, 9)))) as server, connect(server) as conn:
+        created = conn.rq("CreateTopics", 2, {"topics": [{"name": "new", "n": 1, "rf": 1}], "timeout": 10_000})
+        assert created["topics"][0]["err"] != 0
+        server.wait_for_line("topic not created")
+
+
+def test_no_backup_is_made_beside_a_restore_that_may_be_running(data, tmp_path):
+    done = run_without_lookup("unfinished-restore", data, "backup", tmp_path / "next")
+    assert done.returncode == 1 and "Input/output error" in done.stderr, done.stderr
+
+
 def test_the_restore_of_a_topic_reads_no_directory_that_may_be_in_use(data, backup):
     with reserve_port() as unused:
         address = f"--bootstrap-server=127.0.0.1:{unused.getsockname()[1]}"
