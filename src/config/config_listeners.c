@@ -304,6 +304,11 @@ void config_warn_of_listeners(const struct config *c, struct config_report *repo
 static void check_short_form(const struct config *c, struct config_report *report) {
     static const enum config_variable others[] = {CONFIG_BIND_ADDR, CONFIG_ADVERTISED_HOST,
                                                   CONFIG_ADVERTISED_PORT, CONFIG_SASL_ENABLED};
+    const char *logins = c->sasl_enabled
+                             ? "the protocols say where clients log in. To keep the logins, use only "
+                               "SASL_PLAINTEXT or SASL_SSL there, and then remove IGGY_KAFKA_SASL_ENABLED"
+                             : "the protocols say where clients log in";
+
     for (size_t i = 0; i < COUNT_OF(others); i++)
         if (config_is_chosen(c, others[i]) && c->sources[others[i]] >= c->sources[CONFIG_LISTENERS] &&
             !is_replaced_variable(c, others[i]))
@@ -313,7 +318,7 @@ static void check_short_form(const struct config *c, struct config_report *repor
                        config_variables[others[i]].name,
                        others[i] == CONFIG_BIND_ADDR ? "the addresses stand there"
                        : others[i] == CONFIG_SASL_ENABLED
-                           ? "the protocols say where clients log in"
+                           ? logins
                            : "IGGY_KAFKA_ADVERTISED_LISTENERS has the addresses");
 }
 
@@ -322,8 +327,8 @@ static void check_listener(const struct config *c, const struct config_listener 
     if (c->sasl_enabled && !l->has_logins && c->sources[CONFIG_SASL_ENABLED] < c->sources[CONFIG_LISTENERS])
         report_add(report,
                    "IGGY_KAFKA_SASL_ENABLED=true asks all clients to log in, but %s of IGGY_KAFKA_LISTENERS "
-                   "has no logins: use SASL_PLAINTEXT or SASL_SSL, or remove IGGY_KAFKA_SASL_ENABLED",
-                   l->name);
+                   "has no logins: to keep the logins, give it the protocol %s",
+                   l->name, l->has_tls ? "SASL_SSL" : "SASL_PLAINTEXT");
     if (l->has_tls && !c->tls_cert_file)
         report_add(report, "IGGY_KAFKA_LISTENERS: %s needs a certificate: set IGGY_KAFKA_TLS_CERT_FILE",
                    l->name);

@@ -46,7 +46,7 @@ CASES = [
     (GATEWAY | {"SASL_ENABLED": "true", "SASL_MECHANISMS": "PLAIN,SCRAM-SHA-256"}, "remove SCRAM from the list", {"SASL_MECHANISMS": "PLAIN"}),
     ({"SASL_MECHANISMS": "PLAIN"}, "no effect without IGGY_KAFKA_SASL_ENABLED=true", {"SASL_ENABLED": "true"}),
     (PLAIN | {"SASL_MECHANISMS": "PLAIN"}, "no effect without a listener with SASL", {"LISTENERS": "SASL_PLAINTEXT://127.0.0.1:9092"}),
-    (PLAIN | {"SASL_ENABLED": "true"}, "cannot be set together", {"SASL_ENABLED": None}),
+    (PLAIN | {"SASL_ENABLED": "false"}, "cannot be set together", {"SASL_ENABLED": None}),
     ({"ADVERTISED_LISTENERS": "PLAINTEXT://a:1"}, "ADVERTISED_HOST instead", {"ADVERTISED_LISTENERS": None, "ADVERTISED_HOST": "a"}),
     (GATEWAY | {"OFFSETS_RETENTION_MINUTES": "5"}, "without IGGY_KAFKA_CLUSTER=on", {"CLUSTER": "on"}),
     (GATEWAY | {"BROKERS": "1@127.0.0.1:9093"}, "add IGGY_KAFKA_CLUSTER=on", {"CLUSTER": "on"}),
@@ -155,6 +155,25 @@ def test_the_first_remedy_keeps_the_backend(tmp_path, settings, remedy, change):
 
     backend = "iggy" if "BACKEND=iggy" in before.stdout else "embedded"
     assert f"BACKEND={backend} " in after.stdout
+
+
+@pytest.mark.parametrize("protocol", ["PLAINTEXT", "SSL"])
+@pytest.mark.parametrize("is_option", [False, True])
+def test_the_advice_for_sasl_beside_a_listener_without_it_keeps_the_logins(folder, tmp_path, protocol, is_option):
+    tls = {name: str(folder / file) for name, file in TLS.items() if protocol == "SSL"}
+    listener = f"{protocol}://127.0.0.1:0"
+    options, variables = ([f"--listeners={listener}"], {}) if is_option else ([], {"LISTENERS": listener})
+
+    error = run("--check-config", *options, cwd=tmp_path, SASL_ENABLED="true", **variables, **tls).stderr
+    advice = re.search(f"keep the logins, .*(SASL_{protocol})(.*)", error)
+    assert advice and "or remove" not in error, error
+
+    listener = f"{advice[1]}://127.0.0.1:0"
+    options, variables = ([f"--listeners={listener}"], {}) if is_option else ([], {"LISTENERS": listener})
+    enabled = None if "then remove IGGY_KAFKA_SASL_ENABLED" in advice[2] else "true"
+    with Server(options=options, SASL_ENABLED=enabled, **variables, **tls) as server:
+        line = server.wait_for_line("listening for Kafka clients")
+    assert " logins=SASL " in line and (" tls=off " not in line) == bool(tls)
 
 
 @pytest.mark.parametrize(("variable", "place"), [("KAFKA_LOG_DIRS", "directory"), ("DATA_DIR", "directory"), ("IGGY_STREAM", "stream")])
