@@ -189,9 +189,10 @@ static void check_untranslated_start(struct container *c, const struct config *c
         explain_default_start(c, config);
 
     if (!c->refusals.count && c->is_elsewhere && c->directory.has_log && follows_directory(config))
-        container_refuse(
-            c, "a new log in %s would hide the one in %s. Set IGGY_KAFKA_DATA_DIR=%s, or remove that mount",
-            config->data_dir, c->directory.path, c->directory.path);
+        container_refuse(c,
+                         "a new log in %s would hide the one in %s. Set IGGY_KAFKA_DATA_DIR=%s. "
+                         "If it has no records that you need, remove that mount instead",
+                         config->data_dir, c->directory.path, c->directory.path);
 }
 
 /* ---- the decision ---- */

@@ -127,7 +127,7 @@ void directory_check(struct container *c) {
 
     const char *denial =
         container_printf(c,
-                         "user %u cannot write the volume at %s. Give it to that user with chown, "
+                         "user %u cannot write the volume at %s. Give it to that user with `chown -R`, "
                          "or set the container's user to %u:%u",
                          geteuid(), v->path, v->uid, v->gid);
     if (strcmp(v->path, d->path) == 0) {

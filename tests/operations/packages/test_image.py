@@ -3,6 +3,7 @@
 import re
 import shlex
 import socket
+import subprocess
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -175,6 +176,17 @@ def test_init_services_run_their_programs(start):
 def test_the_log_is_in_the_volume(start, tmp_path, volume, log_dirs, user, place):
     start(environment=NODE | {"KAFKA_LOG_DIRS": log_dirs}, volumes=[volume], user=user).ready()
     assert (tmp_path / "records" / place / "catalog.db").exists()
+
+
+def test_the_advice_about_a_log_in_a_volume_keeps_its_records(start, tmp_path):
+    write(start(environment=NODE, volumes=[VOLUME])).remove()
+    assert "If it has no records that you need, remove that mount" in start(volumes=[VOLUME], command=["iggy-gateway-kafka"]).ends(2)
+
+    subprocess.run(["sh", "-ec", "chown -R 1234 .; chmod -R go=rX ."], cwd=tmp_path / "records", check=True)
+    advice = re.search("cannot write the volume .* with `?(chown( -R)?)", start(environment=NODE, volumes=[VOLUME]).ends(2))
+    subprocess.run([*advice[1].split(), "999", tmp_path / "records"], check=True)
+
+    assert read(start(environment=NODE, volumes=[VOLUME])) == "tea\n"
 
 
 def test_what_kafka_need_not_write_does_not_stop_the_start(start):
