@@ -29,7 +29,7 @@ static struct broker broker_here(const struct request *r) {
                            rack ? str_of(rack) : STR_NULL};
 }
 
-/* False: the gateway lacks the client's listener. */
+/* False, with a warning: the gateway lacks the client's listener. */
 static bool broker_at(const struct request *r, const struct gateway *gateway, struct broker *out) {
     const struct str name = r->listener->name;
     for (int32_t i = 0; i < gateway->listeners_count; i++) {
@@ -40,6 +40,9 @@ static bool broker_at(const struct request *r, const struct gateway *gateway, st
             return true;
         }
     }
+
+    log_line_limited(LOG_WARN, "kafka", "another gateway has no listener with this name",
+                     LINT("node_id", gateway->node_id), LSTR("listener", name));
     return false;
 }
 
@@ -142,15 +145,9 @@ bool broker_find(const struct request *r, int32_t node_id, struct broker *out) {
     }
 
     const struct gateways live = gateways_of(r);
-    for (int32_t i = 0; i < live.count; i++) {
-        if (live.all[i].node_id != node_id)
-            continue;
-        if (broker_at(r, &live.all[i], out))
-            return true;
-
-        log_line_limited(LOG_WARN, "kafka", "another gateway has no listener with this name",
-                         LINT("node_id", node_id), LSTR("listener", r->listener->name));
-    }
+    for (int32_t i = 0; i < live.count; i++)
+        if (live.all[i].node_id == node_id)
+            return broker_at(r, &live.all[i], out);
     return false;
 }
 

@@ -143,6 +143,7 @@ def test_clients_get_the_addresses_of_their_own_listener():
         outside = {1: gateways[1].listeners()["outside"], 2: "two.invalid:7"}
         with contextlib.closing(Conn(outside[1], timeout=60)) as conn:
             assert addresses(conn) == outside
+            assert 'node_id=3 listener="outside"' in gateways[1].wait_for_line("another gateway has no listener")
             assert mktopic(conn, "t", 40) == 0 and set(leaders(conn, "t")) == {1, 2}
 
             found = conn.rq("FindCoordinator", 4, {"keys": PROBES})["coords"]
