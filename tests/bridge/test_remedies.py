@@ -13,7 +13,7 @@ from tests.support.migration import PATIENCE_S
 from tests.support.permissions import PASSWORD, Root, permissions
 from tests.support.production import GROUP, TOPIC, Production
 from tests.support.wait import wait_until
-from tests.support.wire import ident
+from tests.support.wire import ident, to_partition
 
 pytestmark = pytest.mark.build("asan")
 
@@ -90,6 +90,27 @@ def test_a_reset_a_new_user_and_a_new_cluster_log_keep_records_and_settings(kind
         root.client.call(DELETE_TOPIC, ident("kafka.meta") + ident("cluster_log"))
         site.restart()
         assert {name: topic._replace(committed=2) for name, topic in site.state().items()} == before
+
+
+@pytest.mark.protocol_0_11
+def test_the_manuals_steps_rebuild_a_table_of_offsets_with_an_unknown_message(tmp_path, authority):
+    save, restore = quoted_under(CASES, "An unknown message in the table of offsets", "iggy-gateway-kafka")
+
+    with Production("0.11", tmp_path, authority) as site:
+        root = Root(site.deployment.server.iggy_address)
+        site.callback(root.client.close)
+        site.create()
+        site.write(VALUES, committed=2)
+
+        root.client.send_messages("kafka", "__kafka_offsets", to_partition(0), [(0, 1, b"kgo\x09" + bytes(40), b"")])
+        before = site.state()
+        assert "Stop all consumer groups" in site.broker.wait_for_line("an unknown label or version")
+
+        site.words |= {"GROUP": GROUP}
+        site.administer(save)
+        root.client.call(DELETE_TOPIC, ident("kafka") + ident("__kafka_offsets"))
+        site.administer(restore)
+        assert site.state() == before
 
 
 @pytest.mark.apache

@@ -158,7 +158,7 @@ static enum status message_add(struct topic_log *log, const struct log_message *
         log_line(LOG_WARN, "iggy",
                  "a topic of the gateways keeps growing: a message has an unknown label or version. Upgrade "
                  "this gateway. If no later version wrote it, save the values, delete the topic and set them "
-                 "again",
+                 "again. Stop all consumer groups before you delete their offsets",
                  LSTR("stream", log->owner->place.stream), LSTR("topic", log->owner->place.topic),
                  LINT("offset", m->offset));
     log->has_warned_of_unknown |= replay->has_unknown;
