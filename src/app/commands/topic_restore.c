@@ -90,7 +90,7 @@ static int copy_topic(const struct config *config, const struct invocation *call
                              work.error.text[0] ? work.error.text : store_cause(st));
     if (work.damaged_count > 0)
         return commands_fail(EXIT_FAILURE,
-                             "%s is corrupt. Take another backup, or run `" STORE_REPAIR_COMMAND
+                             "%s is corrupt. Use another backup, or run `" STORE_REPAIR_COMMAND
                              " --data-dir=COPY` on a copy of it, and restore from that" UNCHANGED,
                              call->operand);
     return 0;

@@ -280,9 +280,9 @@ void report_blocked_retention(const struct topic *t, struct partition *p, int64_
  * The field `solution` of the lines about corrupt records. The backup comes first, because a stop deletes the
  * journal, which may have their only good copy.
  */
-#define REPAIR_SOLUTION                                                                                  \
-    "run iggy-gateway-kafka backup NEW_DIR, and only then stop the server and run " STORE_REPAIR_COMMAND \
-    " --from=NEW_DIR"
+#define REPAIR_SOLUTION                                                                                 \
+    "with the server's settings, run iggy-gateway-kafka backup NEW_DIR, and only then stop the server " \
+    "and run " STORE_REPAIR_COMMAND " --from=NEW_DIR"
 
 /* store_settings.on_read_failure. At most one line a second of each kind. */
 void report_read_failure(const char *path, const char *cause, bool is_rebuilt);

@@ -35,7 +35,8 @@ TEST(damaged_data_are_logged_with_their_place_once_a_minute) {
     close(fd);
     snprintf(expected, sizeof expected,
              "\"damaged segment\" topic=\"orders\" partition=1 offset=1 file=%s/%020d.log byte=%d "
-             "cause=\"stored data fails its check\" solution=\"run iggy-gateway-kafka backup NEW_DIR, and "
+             "cause=\"stored data fails its check\" solution=\"with the server's settings, "
+             "run iggy-gateway-kafka backup NEW_DIR, and "
              "only then stop the server and run iggy-gateway-kafka repair --from=NEW_DIR\" "
              "stream=\"kafka\" suppressed=0\n",
              folder, 0, stored_bytes);

@@ -354,15 +354,18 @@ static void judge_open_key(struct compare_window *w, int64_t offset) {
     const struct accepted_span old_keys = {ACCEPTED_OLD_KEYS, source_offset(w, 0),
                                            p->saved.progress.source_next};
 
-    if (offset >= p->deleted_from && offset < p->target.start)
-        report_difference(w, offset,
-                          "is the last of its key, and the target has deleted it. To go on without it, name "
-                          "the topic in --accept-gaps for a copy");
-    else if (!gaps_accept(w->work->run, p, old_keys))
-        report_difference(w, offset,
-                          "is the last of its key on one side, and missing on the other. The source may have "
-                          "removed a tombstone before it was copied. To keep such keys on the target, name "
-                          "the topic in --accept-gaps for a copy");
+    const bool is_deleted = offset >= p->deleted_from && offset < p->target.start;
+    if (!is_deleted && gaps_accept(w->work->run, p, old_keys))
+        return;
+
+    struct arena *a = &w->work->run->arena;
+    const char *what =
+        is_deleted ? "is the last of its key, and the target has deleted it. To go on without it"
+                   : "is the last of its key on one side, and missing on the other. The source may have "
+                     "removed a tombstone before it was copied. To keep such keys on the target";
+    const char *pattern = name_pattern_of_topic(a, p->topic->name);
+    report_difference(w, offset,
+                      needed((char *)arena_printf(a, "%s, copy with --accept-gaps=%s", what, pattern).ptr));
 }
 
 static void judge_open_keys(struct compare_work *c) {

@@ -27,7 +27,8 @@ void refused_parts_add(struct import_job *job, const struct import_part *p, rd_k
 
 static const char *advice_for(rd_kafka_resp_err_t error) {
     if (error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE)
-        return "Raise the target's limit (in front of Iggy: IGGY_KAFKA_IGGY_MAX_MESSAGE_SIZE)";
+        return "Raise the target's limit (in front of Iggy: first its message_bus.max_message_size, then "
+               "IGGY_KAFKA_IGGY_MAX_MESSAGE_SIZE)";
     if (error == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE)
         return "Raise its segment.bytes on the target";
     return "Remove the cause, or name the topic in --exclude-topics";

@@ -256,7 +256,8 @@ static enum status accept_segment(struct partition_walk *p) {
 
     if (is_closed_to_server(p))
         report_segment(p, SEGMENT_LOG, c->segment->base_offset,
-                       "only root can read the file. Give it to the server's user with chown");
+                       "only root can read the file. Give it to the server's user with chown: "
+                       "this file needs no repair");
     if (c->is_index_damaged)
         report_segment(p, SEGMENT_INDEX, c->segment->base_offset,
                        "the index is damaged. No record is lost: it can be rebuilt");

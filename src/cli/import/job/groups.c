@@ -157,6 +157,15 @@ static void report_lasting(struct import_run *r, struct verdict_row *row, const 
         report_note("group %s, topic %s: %s", row->name, p->topic->name, what);
 }
 
+static const char *unread_and_deleted(struct arena *a, const struct import_part *p) {
+    const struct str text = arena_printf(
+        a,
+        "the target has deleted records that the group has not read. Let the group read them on the "
+        "source, name an unused group in --exclude-groups, or copy with --accept-gaps=%s",
+        name_pattern_of_topic(a, p->topic->name));
+    return needed((char *)text.ptr);
+}
+
 static void report_difference(struct import_run *r, struct verdict_row *row, const struct position_change *c,
                               enum position_verdict verdict) {
     const struct import_part *p = c->wanted.part;
@@ -188,11 +197,7 @@ static void check_unread(struct import_run *r, struct verdict_row *row, const st
                        "the group's next record is older than retention.ms, so the target can delete it. Let "
                        "the group read on, raise retention.ms, or name an unused group in --exclude-groups");
     else if (next < p->target.start && !gaps_accept_on_target(r, p, next))
-        report_lasting(
-            r, row, p,
-            "the target has deleted records that the group has not read. Let the group read them on the "
-            "source, name an unused group in --exclude-groups, or name the topic in --accept-gaps for a "
-            "copy");
+        report_lasting(r, row, p, unread_and_deleted(&r->arena, p));
 }
 
 /* Collects the positions to commit in `out`, and their present ones in `before`. False: the group has moved. */
