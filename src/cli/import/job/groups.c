@@ -1,10 +1,14 @@
 #include "cli/import/groups.h"
 
+#include <stdarg.h>
+
 #include "cli/import/access/visibility.h"
 #include "cli/import/gaps.h"
 #include "cli/import/group_calls.h"
 #include "cli/import/job/steps.h"
 #include "users/acl.h"
+
+#define LASTING_TEXT_BYTES 1024 /* a sentence, and the pattern of the longest topic name */
 
 /* False: the call has failed, and the group's row has the error. */
 static bool check_call(struct import_run *r, const struct import_side *side, struct verdict_row *row,
@@ -148,22 +152,20 @@ static void warn_of_deletion(void) {
 }
 
 /* Reports a difference that no run removes. It is an error only for --verify. */
+RUN_FORMAT(4)
 static void report_lasting(struct import_run *r, struct verdict_row *row, const struct import_part *p,
-                           const char *what) {
+                           const char *format, ...) {
+    char what[LASTING_TEXT_BYTES];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(what, sizeof what, format, args);
+    va_end(args);
+
     if (r->job->mode == IMPORT_VERIFY)
         run_mark(r, row, ROW_STOPPED, "group %s, topic %s, partition %d: %s", row->name, p->topic->name,
                  (int)p->index, what);
     else
         report_note("group %s, topic %s: %s", row->name, p->topic->name, what);
-}
-
-static const char *unread_and_deleted(struct arena *a, const struct import_part *p) {
-    const struct str text = arena_printf(
-        a,
-        "the target has deleted records that the group has not read. Let the group read them on the "
-        "source, name an unused group in --exclude-groups, or copy with --accept-gaps=%s",
-        name_pattern_of_topic(a, p->topic->name));
-    return needed((char *)text.ptr);
 }
 
 static void report_difference(struct import_run *r, struct verdict_row *row, const struct position_change *c,
@@ -197,7 +199,11 @@ static void check_unread(struct import_run *r, struct verdict_row *row, const st
                        "the group's next record is older than retention.ms, so the target can delete it. Let "
                        "the group read on, raise retention.ms, or name an unused group in --exclude-groups");
     else if (next < p->target.start && !gaps_accept_on_target(r, p, next))
-        report_lasting(r, row, p, unread_and_deleted(&r->arena, p));
+        report_lasting(
+            r, row, p,
+            "the target has deleted records that the group has not read. Let the group read them on the "
+            "source, name an unused group in --exclude-groups, or copy with --accept-gaps=%s",
+            name_pattern_of_topic(&r->arena, p->topic->name));
 }
 
 /* Collects the positions to commit in `out`, and their present ones in `before`. False: the group has moved. */
