@@ -4,7 +4,6 @@
 #include <limits.h>
 #include <openssl/ssl.h>
 #include <pthread.h>
-#include <sanitizer/lsan_interface.h>
 #include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,11 +25,14 @@ static struct {
     sem_t ready, stop;
 } broker;
 
+/* The sanitizer calls this name. Its header is missing where only the linter of clang is installed. */
+int __lsan_is_turned_off(void); /* NOLINT(bugprone-reserved-identifier) */
+
 /*
  * Leaks are searched at the exit, after the stop, and not after each input. A running coordinator has empty
  * arrays whose pointers are at the end of their blocks, and the sanitizer would report those.
  */
-int __lsan_is_turned_off(void) { /* NOLINT(bugprone-reserved-identifier): the sanitizer calls this name */
+int __lsan_is_turned_off(void) {
     return broker.is_running;
 }
 

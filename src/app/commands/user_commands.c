@@ -11,7 +11,7 @@
 #include "users/users.h"
 
 #define LIST_BYTES_MAX ((size_t)64 << 20)
-#define QUOTED_BYTES   (4 * IGGY_USERNAME_BYTES_MAX + sizeof "'User:'")
+#define QUOTED_BYTES   ((size_t)4 * IGGY_USERNAME_BYTES_MAX + sizeof "'User:'")
 
 /* The places in app_command.options. */
 enum user_option { OPTION_LOGIN, OPTION_LOGIN_FILE, OPTION_NEW_FILE, OPTION_OLD_FILE, OPTION_PERMISSIONS };
