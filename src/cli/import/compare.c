@@ -124,10 +124,12 @@ static void on_target_record(const struct read_event *record) {
 
 /* ---- verdicts ---- */
 
-static void report_difference(struct compare_window *w, int64_t offset, const char *what) {
+RUN_FORMAT(3)
+static void report_difference(struct compare_window *w, int64_t offset, const char *format, ...) {
+    FORMAT_TEXT(format);
     run_stop_part(w->work->run, w->part,
                   "the record at offset %" PRId64 " of the target (%" PRId64 " on the source) %s", offset,
-                  source_offset(w, offset), what);
+                  source_offset(w, offset), text);
 
     if (w->work->purpose == COMPARE_DOUBTFUL)
         report_note("a client has written to the target, a topic was recreated, or an Iggy server with "
@@ -189,7 +191,7 @@ static void judge(struct compare_window *w) {
         w->work->expired_count += verdict == RECORD_EXPIRED;
         track_key(w, pair, verdict, offset);
         if (differences[verdict])
-            report_difference(w, offset, differences[verdict]);
+            report_difference(w, offset, "%s", differences[verdict]);
     }
 
     if (w->stray_offset != OFFSET_NONE && !p->is_stopped)
@@ -354,18 +356,17 @@ static void judge_open_key(struct compare_window *w, int64_t offset) {
     const struct accepted_span old_keys = {ACCEPTED_OLD_KEYS, source_offset(w, 0),
                                            p->saved.progress.source_next};
 
-    const bool is_deleted = offset >= p->deleted_from && offset < p->target.start;
-    if (!is_deleted && gaps_accept(w->work->run, p, old_keys))
-        return;
-
-    struct arena *a = &w->work->run->arena;
-    const char *what =
-        is_deleted ? "is the last of its key, and the target has deleted it. To go on without it"
-                   : "is the last of its key on one side, and missing on the other. The source may have "
-                     "removed a tombstone before it was copied. To keep such keys on the target";
-    const char *pattern = name_pattern_of_topic(a, p->topic->name);
-    report_difference(w, offset,
-                      needed((char *)arena_printf(a, "%s, copy with --accept-gaps=%s", what, pattern).ptr));
+    if (offset >= p->deleted_from && offset < p->target.start)
+        report_difference(w, offset,
+                          "is the last of its key, and the target has deleted it. To go on without it, copy "
+                          "with --accept-gaps=%s",
+                          name_pattern_of_topic(&w->work->run->arena, p->topic->name));
+    else if (!gaps_accept(w->work->run, p, old_keys))
+        report_difference(w, offset,
+                          "is the last of its key on one side, and missing on the other. The source may have "
+                          "removed a tombstone before it was copied. To keep such keys on the target, copy "
+                          "with --accept-gaps=%s",
+                          name_pattern_of_topic(&w->work->run->arena, p->topic->name));
 }
 
 static void judge_open_keys(struct compare_work *c) {

@@ -13,6 +13,8 @@
 #define CLI_IMPORT_RUN_H
 
 #include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
 
 #include "cli/client/name_pattern.h"
 #include "cli/client/report.h"
@@ -158,6 +160,15 @@ struct import_run {
 };
 
 #define RUN_FORMAT(at) __attribute__((format(printf, (at), (at) + 1)))
+#define RUN_TEXT_BYTES 1500
+
+/* Declares `text` with the formatted arguments of the calling function. */
+#define FORMAT_TEXT(format)                           \
+    char text[RUN_TEXT_BYTES];                        \
+    va_list args;                                     \
+    va_start(args, format);                           \
+    (void)vsnprintf(text, sizeof text, format, args); \
+    va_end(args)
 
 /* ---- for the steps: trouble.c ---- */
 

@@ -1,19 +1,7 @@
 /* How the steps of a run report trouble. run.h explains the kinds. */
-#include <stdarg.h>
-#include <stdio.h>
-
 #include "cli/import/run.h"
 
-#define TEXT_BYTES       1500
 #define BEHIND_LINES_MAX 20 /* beside running applications, nearly everything is behind */
-
-/* Declares `text` with the formatted arguments of the calling function. */
-#define FORMAT_TEXT(format)                     \
-    char text[TEXT_BYTES];                      \
-    va_list args;                               \
-    va_start(args, format);                     \
-    vsnprintf(text, sizeof text, format, args); \
-    va_end(args)
 
 struct verdict_row *run_new_row(struct import_run *r, enum verdict_kind kind, const char *name) {
     struct other_row *other = NEEDED_ARRAY(&r->arena, struct other_row, 1);

@@ -237,7 +237,7 @@ static struct bytes topic_body(struct command *cmd, struct topic *t, uint32_t gr
     const struct topic_info *info = topic_info(t);
     struct stream_info stream;
     struct iggy_topic shown;
-    bool found = store_stream_by_id(cmd->server->settings.store, info->stream_id, &stream);
+    bool found = topic_stream(t, &stream);
     const struct iggy_topic_key key = {.stream = {info->stream_id, found ? stream.created_change : 0},
                                        .id = info->topic_id,
                                        .created_op = info->created_change};

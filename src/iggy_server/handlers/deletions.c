@@ -88,7 +88,7 @@ static void report_kept(const struct command *cmd, struct partition *p,
     assert(offset_owner_polls(str_of(owner)));
 
     struct stream_info stream;
-    if (!store_stream_by_id(cmd->server->settings.store, topic_info(cmd->topic)->stream_id, &stream))
+    if (!topic_stream(cmd->topic, &stream))
         return;
 
     log_line_limited(

@@ -1,14 +1,10 @@
 #include "cli/import/groups.h"
 
-#include <stdarg.h>
-
 #include "cli/import/access/visibility.h"
 #include "cli/import/gaps.h"
 #include "cli/import/group_calls.h"
 #include "cli/import/job/steps.h"
 #include "users/acl.h"
-
-#define LASTING_TEXT_BYTES 1024 /* a sentence, and the pattern of the longest topic name */
 
 /* False: the call has failed, and the group's row has the error. */
 static bool check_call(struct import_run *r, const struct import_side *side, struct verdict_row *row,
@@ -155,17 +151,12 @@ static void warn_of_deletion(void) {
 RUN_FORMAT(4)
 static void report_lasting(struct import_run *r, struct verdict_row *row, const struct import_part *p,
                            const char *format, ...) {
-    char what[LASTING_TEXT_BYTES];
-    va_list args;
-    va_start(args, format);
-    vsnprintf(what, sizeof what, format, args);
-    va_end(args);
-
+    FORMAT_TEXT(format);
     if (r->job->mode == IMPORT_VERIFY)
         run_mark(r, row, ROW_STOPPED, "group %s, topic %s, partition %d: %s", row->name, p->topic->name,
-                 (int)p->index, what);
+                 (int)p->index, text);
     else
-        report_note("group %s, topic %s: %s", row->name, p->topic->name, what);
+        report_note("group %s, topic %s: %s", row->name, p->topic->name, text);
 }
 
 static void report_difference(struct import_run *r, struct verdict_row *row, const struct position_change *c,
