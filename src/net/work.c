@@ -36,6 +36,7 @@ static struct {
     struct kind kinds[WORK_KINDS_COUNT];
     int unfinished_count; /* all work that is queued or runs */
     bool stopping;
+    bool has_ended;       /* it was stopping without work; all threads end, whatever is submitted later */
     int kind_threads_max; /* the argument of work_start */
     pthread_t *threads;   /* owned; with room for the limits of all kinds */
     int threads_count;
@@ -51,17 +52,22 @@ static struct {
 
 /* NULL: the thread must end. With the lock. */
 static struct work *work_next(struct kind *kind) {
-    while (list_empty(&kind->queue) && list_empty(&kind->bulk_queue) &&
-           !(pool.stopping && pool.unfinished_count == 0))
+    while (list_empty(&kind->queue) && list_empty(&kind->bulk_queue) && !pool.has_ended)
         pthread_cond_wait(&kind->more, &pool.lock);
+    if (pool.has_ended)
+        return NULL;
 
     kind->was_bulk = list_empty(&kind->queue) || (!kind->was_bulk && !list_empty(&kind->bulk_queue));
     struct link *l = list_pop_head(kind->was_bulk ? &kind->bulk_queue : &kind->queue);
     return l ? container_of(l, struct work, link) : NULL;
 }
 
-/* With the lock. */
-static void wake_all(void) {
+/* One decision for all threads, because a kind without threads could not finish later work. With the lock. */
+static void end_if_done(void) {
+    if (!pool.stopping || pool.unfinished_count > 0)
+        return;
+
+    pool.has_ended = true;
     for (int i = 0; i < WORK_KINDS_COUNT; i++)
         pthread_cond_broadcast(&pool.kinds[i].more);
 }
@@ -116,8 +122,8 @@ static void *work_main(void *arg) {
         pthread_mutex_lock(&pool.lock);
 
         kind->busy_count--;
-        if (--pool.unfinished_count == 0 && pool.stopping)
-            wake_all();
+        pool.unfinished_count--;
+        end_if_done();
     }
     pthread_mutex_unlock(&pool.lock);
     return NULL;
@@ -152,7 +158,7 @@ enum status work_start(int threads_count) {
 void work_stop(void) {
     pthread_mutex_lock(&pool.lock);
     pool.stopping = true;
-    wake_all();
+    end_if_done();
 
     /* The remaining work can add threads. Each is in the list before the thread that has started it ends. */
     for (int i = 0; i < pool.threads_count; i++) {
@@ -161,12 +167,12 @@ void work_stop(void) {
         pthread_join(thread, NULL);
         pthread_mutex_lock(&pool.lock);
     }
+    pool.stopping = pool.has_ended = false; /* tests start the pool again */
     pthread_mutex_unlock(&pool.lock);
 
     mem_free(pool.threads);
     pool.threads = NULL;
     pool.threads_count = 0;
-    pool.stopping = false; /* tests start the pool again */
 }
 
 void work_submit(enum work_kind kind, struct work *w, work_fn *run) {

@@ -40,7 +40,10 @@ enum status work_start(int threads_count) MUST_USE;
 /* The most threads that one kind may have. Before work_start. */
 void work_set_threads(enum work_kind kind, int threads_count);
 
-/* Run everything that was submitted, also by other work, and end the threads. Blocks. */
+/*
+ * Run everything that was submitted, also by other work, and end the threads. Blocks. Work that another thread
+ * submits once the pool is idle, as a loop can for a client that has left, does not run.
+ */
 void work_stop(void);
 
 /* Queue w, which must stay in place until run is called. Work of one kind starts in this order, unless is_bulk differs. run must not wait for other work. Any thread. */

@@ -263,6 +263,42 @@ TEST(work_stop_also_runs_what_one_kind_submits_to_another) {
     CHECK_EQ(t.stops, 100);
 }
 
+struct late {
+    struct work w;
+    _Atomic bool is_queued, must_end;
+};
+
+static void late_run(struct work *w) {
+    atomic_store(&container_of(w, struct late, w)->is_queued, false);
+}
+
+/* As a loop whose client has left: each piece of work is followed by the next. */
+static void *late_main(void *arg) {
+    struct late *late = arg;
+    while (!atomic_load(&late->must_end)) {
+        if (!atomic_exchange(&late->is_queued, true))
+            work_submit(WORK_RECORDS, &late->w, late_run);
+        sched_yield();
+    }
+    return NULL;
+}
+
+TEST(work_stop_returns_while_another_thread_still_submits) {
+    struct late late = {.is_queued = false};
+    pthread_t thread;
+    CHECK_EQ(pthread_create(&thread, NULL, late_main, &late), 0);
+    for (int round = 0; round < 100; round++) {
+        CHECK_EQ(work_start(1), ST_OK);
+        work_stop();
+    }
+
+    atomic_store(&late.must_end, true);
+    pthread_join(thread, NULL);
+    CHECK_EQ(work_start(1), ST_OK);
+    work_stop();
+    CHECK(!atomic_load(&late.is_queued));
+}
+
 TEST_OOM(work_start_survives_a_failing_allocation) {
     enum status st = work_start(2);
     if (st) {
