@@ -6,14 +6,15 @@ import threading
 import time
 
 import pytest
-from modes.kbench import KBENCH
 
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, decode, encode, mktopic
 from tests.support.members_load import EACH, GROUPS, SETTINGS, TOPIC, Members, group_names
+from tests.support.peers import HOME
 
 pytestmark = pytest.mark.needs("bench")
 
+KBENCH = f"{HOME}/bin/kbench"
 COUNT = GROUPS * EACH
 RATE = 5000  # records a second that are produced and consumed beside the members
 COMMITTING_S = 2
