@@ -7,6 +7,8 @@ second, logs in, and gets metadata. Each row runs them beside one heavy neighbou
 The goal: their p99 is at most 100 ms and their longest delay at most 1 s, or no more than on Kafka in the same
 run. An operation that fails counts as at least 10 s. A run fails if its neighbour achieves nothing.
 
+With --old, the servers take turns and are new in each round, so that old and new are compared within a round.
+
 The options are those of the comparison, except --chart. bench/README.md describes the neighbours.
 """
 
@@ -18,6 +20,7 @@ import time
 from multiprocessing.connection import Connection
 
 from compare.command import Call, Views, main
+from compare.method import in_turn
 from compare.options import selects
 from compare.processes import clean_end, peak_memory_mb, reset_peak_memory
 from compare.results import Result, Results, Run
@@ -82,12 +85,18 @@ def measure_server(sites: Sites, name: str, row: Row, repeats: int, seconds: flo
 
 
 def measure_row(sites: Sites, row: Row, names: list[str], repeats: int, seconds: float) -> Result:
-    result = Result(row.title, row.unit)
-    for name in (name for name in names if name in row.servers):
-        try:
-            result.runs[name] = measure_server(sites, name, row, repeats, seconds)
-        except FAILURES as error:
-            result.failures[name] = str(error)
+    """Beside an old program, each turn is one round. A server that fails loses its earlier runs too."""
+    names = [name for name in names if name in row.servers]
+    turns, rounds = (repeats, 1) if any(name.startswith("old-") for name in names) else (1, repeats)
+    result = Result(row.title, row.unit, runs={name: [] for name in names})
+
+    for name in (name for number in range(turns) for name in in_turn(names, number)):
+        if name not in result.failures:
+            try:
+                result.runs[name] += measure_server(sites, name, row, rounds, seconds)
+            except FAILURES as error:
+                result.failures[name] = str(error)
+                del result.runs[name]
     return result
 
 

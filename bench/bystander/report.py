@@ -1,7 +1,9 @@
 """Results as text for a terminal, and as Markdown for bench/README.md."""
 
 import statistics
+from dataclasses import replace
 
+from compare.method import Spread, ratios
 from compare.results import Result, Results
 
 from .clients import OPERATIONS
@@ -13,7 +15,8 @@ from .rows import ROWS
 LEGEND = f"""\
 Delays are in ms, as p99/longest of all rounds together. The first pair is that of the worst operation.
 The goal is {P99_MS_MAX}/{LONGEST_MS_MAX}, or no more than on Kafka. CPU is in percent of all cores. Pressure is the
-percentage of the time in which some task waited. The neighbour's rate and these shares are means of the rounds."""
+percentage of the time in which some task waited. The neighbour's rate and these shares are means of the rounds.
+A ratio to an old program compares runs of the same round: below 1 is better, except for the rate."""
 
 COLUMNS = ("neighbour", "server", "p99 ms", "longest ms", "worst", "goal", "controls' p99 ms", "neighbour's rate")
 ABSENT = "has no such neighbour"
@@ -67,8 +70,21 @@ def server_lines(result: Result, server: str) -> list[str]:
             f"{'':26}CPU: {joined(*shares)}; {joined(*others)}"]
 
 
+def pair_line(result: Result, server: str, old: str) -> str:
+    def rounds(name: str) -> dict[str, list[float]]:
+        runs = result.runs[name]
+        worst = [worst_of(replace(result, runs={name: [run]}), name) for run in runs]
+        return {"p99": [one.p99_ms for one in worst], "longest": [one.longest_ms for one in worst],
+                "neighbour's rate": [run.value for run in runs], "peak memory": [run.memory_mb for run in runs]}
+
+    ours, theirs = rounds(server), rounds(old)
+    parts = (f"{label} {Spread.of(ratios(ours[label], theirs[label]))}" for label in ours if all(theirs[label]))
+    return f"  {server} to {old}: {joined(*parts)}"
+
+
 def row_text(result: Result) -> str:
     lines = [line for server in result.runs for line in server_lines(result, server)]
+    lines += [pair_line(result, server, f"old-{server}") for server in result.runs if f"old-{server}" in result.runs]
     lines += [f"  {server:11}FAILED: {error}" for server, error in result.failures.items()]
     lines += [f"  {server:11}{ABSENT}" for server in lacking(result)]
     return "\n".join([result.title, *lines, ""])

@@ -4,7 +4,7 @@ options, rows   what is measured, and the goals
 servers, loads  the processes on both sides; followers are the consumers of the light loads
 meter           CPU time, memory, and the traffic between a gateway and Iggy
 rounds          the order of the runs, and the quiet between them
-results         ratios and verdicts; report and chart show them
+results         ratios and verdicts; ../headline/report.py shows them
 command         the course of a call, which ../headline and ../bystander share
 method          the rounds, ratios and goals that the other modes of bench/run use too
 """

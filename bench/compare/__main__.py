@@ -3,7 +3,8 @@
 import argparse
 import sys
 
-from . import chart, report
+from headline import report
+
 from .command import Call, Views, main
 from .loads import Loads
 from .options import SERVERS, selects
@@ -15,7 +16,7 @@ from .servers import Servers
 
 # Rounds, seconds of a run, and seconds of Kafka's warm-up.
 FULL, QUICK = (4, 1.0, 90), (2, 0.3, 40)
-VIEWS = Views(report.LEGEND, report.row_text, report.markdown, chart.draw)
+VIEWS = Views(report.LEGEND, report.row_text, report.markdown, None, report.summary)
 
 
 def measure(options: argparse.Namespace) -> Results:

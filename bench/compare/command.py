@@ -16,7 +16,7 @@ from pathlib import Path
 
 from tests.support.builds import binary
 
-from . import ROOT, report
+from . import ROOT
 from .options import parse
 from .results import Result, Results
 from .rounds import FAILURES
@@ -31,7 +31,7 @@ class Views:
     row_text: Callable[[Result], str]
     markdown: Callable[[Results], str]
     chart: Callable[[Results], str] | None
-    summary: Callable[[Results], str] = report.summary
+    summary: Callable[[Results], str]
 
 
 def output_of(*command: str | Path) -> str:
@@ -68,6 +68,10 @@ def describe(names: list[str], folder: Path, rounds: str) -> dict[str, str]:
     return about
 
 
+def about_text(about: dict[str, str], legend: str) -> str:
+    return "".join(f"{key + ':':9}{value}\n" for key, value in about.items()) + f"\n{legend}\n"
+
+
 class Call:
     """One call of bench/run that measures. The stack deletes its folder."""
 
@@ -86,7 +90,7 @@ class Call:
         self.json, self.views = options.json, views
         self.folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-")))
         self.results = Results(describe(names, self.folder, rounds))
-        print(report.about_text(self.results.about, views.legend), flush=True)
+        print(about_text(self.results.about, views.legend), flush=True)
 
     def add(self, row: Result) -> None:
         """Saves all rows at once, so a call that is interrupted keeps them."""
@@ -100,7 +104,7 @@ def run(measure: Callable[[argparse.Namespace], Results], views: Views) -> int:
     options, start = parse(), time.monotonic()
     if options.saved:
         results = Results.joined([Results.from_json(Path(name).read_text()) for name in options.saved])
-        print(report.about_text(results.about, views.legend), *map(views.row_text, results.rows), sep="\n")
+        print(about_text(results.about, views.legend), *map(views.row_text, results.rows), sep="\n")
     else:
         results = measure(options)
         print(f"The comparison took {(time.monotonic() - start) / 60:.1f} minutes.")

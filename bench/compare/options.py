@@ -2,8 +2,8 @@
 
 import argparse
 
-SERVERS = ("kafka", "kafka-sync", "log", "bridge", "bridge-sync", "control-log", "control-bridge", "old-log",
-           "old-bridge")
+SERVERS = ("kafka", "kafka-sync", "log", "log-nosync", "bridge", "bridge-sync", "control-log", "control-bridge",
+           "old-log", "old-bridge")
 
 
 def selects(only: str, title: str) -> bool:
@@ -28,7 +28,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--old", metavar="PROGRAM", help="an earlier build, which runs as old-log and old-bridge; also for --cutover")
     group.add_argument("--json", metavar="FILE", help="save all runs")
     group.add_argument("--markdown", metavar="FILE", help="write the tables for bench/README.md")
-    group.add_argument("--chart", metavar="FILE", help="draw the ratios to Kafka as SVG")
+    group.add_argument("--chart", metavar="FILE", help="--headline: draw the ratios to Kafka as SVG")
     group.add_argument("--from", dest="saved", nargs="+", metavar="FILE",
                        help="show the runs that --json saved, and measure nothing; a later file replaces rows")
 
@@ -45,8 +45,10 @@ def parse() -> argparse.Namespace:
         parser.error("--repeats must be at least 1")
     if options.seconds is not None and not options.seconds > 0:
         parser.error("--seconds must be above 0")
-    if options.bystander and (options.headline or options.chart):
-        parser.error("--bystander has neither --headline nor --chart")
+    if options.bystander and options.headline:
+        parser.error("give at most one of --bystander and --headline")
+    if options.chart and not options.headline:
+        parser.error("--chart needs --headline")
 
     possible = [name for name in SERVERS if options.old or not name.startswith("old-")]
     options.servers = options.servers or possible

@@ -116,10 +116,10 @@ class Result:
         ours, theirs = ([run.cpu_us + run.iggy_cpu_us for run in self.runs_of(name)] for name in (server, peer))
         return Spread.of(ratios(theirs, ours)) if self.is_comparable(server, peer) and all(ours + theirs) else None
 
-    def iggy_cpu(self, server: str) -> Spread | None:
-        """The CPU time of the Iggy server behind a gateway, as a ratio to Kafka's."""
-        ours, theirs = [run.iggy_cpu_us for run in self.runs_of(server)], [run.cpu_us for run in self.runs_of("kafka")]
-        return Spread.of(ratios(ours, theirs)) if ours and theirs and all(ours + theirs) else None
+    def memory_ratio(self, server: str, peer: str) -> Spread | None:
+        """The peak memory as a ratio to that of the peer in the same round: below 1 is smaller."""
+        ours, theirs = ([run.memory_mb for run in self.runs_of(name)] for name in (server, peer))
+        return Spread.of(ratios(ours, theirs)) if ours and theirs else None
 
     def own(self, server: str, figure: str) -> Spread | None:
         """A field of the server's runs, or a label of their further figures. None if it was not measured."""

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from .results import Bound, Cap, Goal
 
 RATE = "records/s"
-MEMORY_MB_MAX = {"log": 64, "bridge": 100, "bridge-sync": 100}  # the goals for every row
+MEMORY_MB_MAX = {"log": 64, "log-nosync": 64, "bridge": 100, "bridge-sync": 100}  # the goals for every row
 
 LOGS = ("log", "control-log", "old-log")
 BRIDGES = ("bridge", "control-bridge", "old-bridge")
@@ -43,6 +43,11 @@ class Row:
     tls: bool = False
     readers: int = 1  # consumers that each read all records
     length: float = 1  # of a run, as a multiple of the usual time
+
+    @property
+    def has_acks_all(self) -> bool:
+        """The result includes the wait for such acknowledgements, so it depends on whether a server syncs."""
+        return self.load in ("produce", "keyed") and self.acks == -1
 
 
 def at_least(ratio: float, peer: str = "kafka", server: str = "log") -> Goal:

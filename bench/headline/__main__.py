@@ -13,6 +13,7 @@ from compare.results import Result, Results
 from compare.rounds import FAILURES
 
 from . import report
+from .chart import chart
 from .loads import Loads
 from .rows import ROWS, Row
 from .sites import Sites
@@ -20,7 +21,7 @@ from .sites import Sites
 # Seconds of a run, seconds of the warm-up, and the number of services.
 FULL, QUICK = (60, 30, 500), (2, 2, 50)
 QUICK_RECORDS_MAX = 20_000  # of a row with a fixed size
-VIEWS = Views(report.LEGEND, report.row_text, report.markdown, report.chart)
+VIEWS = Views(report.LEGEND, report.row_text, report.markdown, chart, report.summary)
 
 
 def measure_row(loads: Loads, row: Row, names: list[str], repeats: int, seconds: float) -> Result:
@@ -62,12 +63,12 @@ def measure(options: argparse.Namespace) -> Results:
         rehearsed = [row for row in rows
                      if (row.has_perf_test and not row.is_first_run) or (row.load == "one_record" and has_kafka)]
 
-        if any(row.load not in ("start", "compressed", "one_record") and not (row.has_services or row.has_perf_test)
-               for row in rows):
+        if any(row.load not in ("start", "compressed", "one_record", "spread")
+               and not (row.has_services or row.has_perf_test) for row in rows):
             if has_kafka:
                 loads.warm_up("kafka", warm_up_seconds)
             else:
-                loads.warm_up("log" if names[0].endswith("log") else names[0], warm_up_seconds / 3)
+                loads.warm_up("log" if "log" in names[0] else names[0], warm_up_seconds / 3)
 
         for row in rows:
             if has_kafka and row is first_services:

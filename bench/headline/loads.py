@@ -19,9 +19,11 @@ from compare.rows import Shape
 from .costs import Costs, Figures
 from .jvm import Jvm, script_command
 from .perf_test import PerfTest, first_run
-from .rows import BULK, DURABLE, LATENCY, MEDIAN_MS_MAX, P50, RECORDS_IN_MB, SERVICES, SLOW_SYNC_MS, VALUE_BYTES, Row
+from .rows import (BULK, DURABLE, FEWER_PARTITIONS, LATENCY, MEDIAN_MS_MAX, P50, RECORDS_IN_MB, SERVICES, SLOW_SYNC_MS,
+                   TO_FEWER, VALUE_BYTES, Row)
 from .services import Services
 from .sites import Site, Sites
+from .spread import write_spread
 
 # The load runs for this share of a run's time before the clock starts. A sustained one first fills the page cache.
 LEAD_IN, SUSTAINED_LEAD_IN = 1 / 20, 1 / 6
@@ -31,6 +33,7 @@ IDLE_SECONDS = 0.5
 
 # The records of a backlog for each second of a run, up to a minute. A consumer reads them again and again.
 COLD_RECORDS, WARM_RECORDS = 50_000, 20_000
+PROXIED_RECORDS = 50_000  # about what the link carries, so that one consumer lasts for the run
 DISTINCT_RECORDS = 50_000  # as in Clients.java. A repeated record would compress too well
 
 WARM_UP_RECORDS_PER_SECOND = 1000  # of the services
@@ -147,7 +150,7 @@ class Load:
         return replace(run, more=more, kept_up=delays["acknowledgement_p50"] <= MEDIAN_MS_MAX)
 
     def read(self) -> Run:
-        return self.passes(*self.backlog(WARM_RECORDS), cold_files=[])
+        return self.passes(*self.backlog(PROXIED_RECORDS if self.row.is_proxied else WARM_RECORDS), cold_files=[])
 
     def write(self) -> Run:
         with self.flow(self.new_topic(), has_consumer=False):
@@ -166,6 +169,7 @@ class Loads:
         self.stack, self.sites, self.services_count = stack, sites, services_count
         self.services_program = processes.compile_c("services", sites.folder, Path(__file__).parent)
         self.first_reads: dict[str, list[Run]] = defaultdict(list)  # by server, in the order of the rounds
+        self.fewer_partitions: dict[str, list[Run]] = defaultdict(list)  # the same
 
     @functools.cached_property
     def script_command(self) -> list[object]:
@@ -226,6 +230,20 @@ class Loads:
             self.first_write(row, name)
         return self.first_reads[name].pop(0)
 
+    def spread(self, row: Row, name: str, seconds: float) -> Run:
+        """A row with more partitions is compared with FEWER_PARTITIONS, which runs first if it was not selected."""
+        is_base, bases = row.partitions == FEWER_PARTITIONS.partitions, self.fewer_partitions[name]
+        if not is_base and not bases:
+            self.spread(FEWER_PARTITIONS, name, seconds)
+
+        with self.sites.open(name, row) as site:
+            run = write_spread(site, row, seconds)
+
+        if is_base:
+            bases.append(run)
+            return run
+        return replace(run, more={TO_FEWER: run.value / bases.pop(0).value} | run.more)
+
     def small_producer(self, stack: contextlib.ExitStack, site: Site, row: Row, seconds: float) -> Run:
         """The p99 of the time until the acknowledgement, while the row's tool runs in another JVM."""
         load = Load(stack, self.jvm, site, replace(row, partitions=1), seconds)
@@ -238,6 +256,8 @@ class Loads:
     def run(self, row: Row, name: str, seconds: float) -> Run:
         if row.load == "start" or row.is_first_run:
             return getattr(self, row.load)(row, name)
+        if row.load == "spread":
+            return self.spread(row, name, seconds)
         if row.has_services:
             with self.services(row, name, seconds) as services:
                 return getattr(services, row.load)()

@@ -1,71 +1,40 @@
-"""Headline rows as text for a terminal, as Markdown for bench/README.md, and as the chart of the README."""
+"""The headline rows and the short ones, as text for a terminal and as Markdown for bench/README.md."""
 
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Callable
 
-from compare.chart import SERIES, Bars, picture
-from compare.report import about_list, cpu_remark, outcome_lines, size_table, table
-from compare.results import Result, Results, Spread
-from compare.rows import START
+from compare.method import VERDICTS, Spread
+from compare.results import Result, Results
+from compare.rows import MEMORY_MB_MAX, START
 
-from .rows import (COLD, DURABLE, FAR_READ, FAR_WRITE, FIRST_READ, FIRST_WRITE, LIGHT_LATENCY, PERF_LONG, PERF_READ,
-                   PERF_WRITE, PERF_ZSTD, ROWS, SERVICES, SUSTAINED, SYNCED_SERVICES, SYNCING, Row)
+from .guarantees import WITH_ACKS_ALL, equal_peer, waits_for_disk
+from .rows import ROWS
 
 LEGEND = """\
-A ratio above 1 is better, also for times and bytes. CPU is in microseconds for each record.
-CPU efficiency is Kafka's CPU time as a ratio to that of the server and Iggy together.
-Disk bytes are a ratio to the bytes of the values. Figures are medians if there are several rounds."""
+A ratio above 1 is better, also for times and bytes. At equal guarantees, a synced server is compared with
+kafka-sync, and any other with kafka. Between two of our programs, a ratio of CPU or memory below 1 is better.
+CPU is in microseconds for each record. CPU efficiency is Kafka's CPU time as a ratio to that of the server and
+Iggy together. Disk bytes are a ratio to the bytes of the values. Figures are medians if there are several rounds."""
 
-HEAD = ["server", "result", "to Kafka", "CPU", "Iggy's CPU", "clients' CPU", "peak MB", "also"]
+HEAD = ["server", "result", "to Kafka, equal guarantees", "synced, to unsynced Kafka", "CPU", "Iggy's CPU",
+        "clients' CPU", "peak MB", "also"]
 WITH_EFFICIENCY = [row.title for row in ROWS if row.load == "services"]
 
-
-@dataclass(frozen=True)
-class Line:
-    """Of the chart."""
-
-    row: Row
-    peer: str
-    label: str
-    syncs: str  # which side syncs before it answers
-    is_efficiency: bool = False  # the bars show CPU time instead of the row's result
-    is_persisted: bool = False  # the Iggy backend is bridge-sync, also if Kafka does not sync
-
-    def server(self, series: str) -> str:
-        is_synced = self.is_persisted or self.peer == "kafka-sync" or "bridge" not in self.row.servers
-        return "bridge-sync" if series == "bridge" and is_synced else series
+# Fields of Run, about the traffic between a gateway and Iggy.
+TRAFFIC = {"iggy_requests": "requests to Iggy/s", "iggy_mb": "MB/s from Iggy", "iggy_excess": "bytes to base"}
 
 
-CHART = (
-    Line(FIRST_WRITE, "kafka", "kafka-producer-perf-test, first run", "Only the embedded log syncs"),
-    Line(FIRST_READ, "kafka", "kafka-consumer-perf-test, first run", "From the page cache"),
-    Line(PERF_WRITE, "kafka", "kafka-producer-perf-test, 12 partitions", "Only the embedded log syncs"),
-    Line(PERF_LONG, "kafka", "The same, 3 GB", "Only the embedded log syncs"),
-    Line(PERF_ZSTD, "kafka", "kafka-producer-perf-test, JSON with zstd", "Only the embedded log syncs"),
-    Line(PERF_READ, "kafka", "kafka-consumer-perf-test, 12 partitions", "From the page cache"),
-    Line(SUSTAINED, "kafka", "Sustained with a consumer, acks=1", "No side syncs"),
-    Line(DURABLE, "kafka-sync", "The same, acks=all, Kafka with flush.messages=1", "Both sides sync"),
-    Line(DURABLE, "kafka", "The same, acks=all, Kafka with its defaults", "Only Kafka does not sync"),
-    Line(LIGHT_LATENCY, "kafka", "End-to-end p99 at 10 MB/s, acks=1", "No side syncs"),
-    Line(COLD, "kafka", "Reading old records from disk during writes", "No side syncs"),
-    Line(FAR_READ, "kafka", "Reading, 20 ms from Iggy or Kafka", "From the page cache"),
-    Line(FAR_WRITE, "kafka", "Writing, 20 ms from Iggy or Kafka", "No side syncs"),
-    Line(SERVICES, "kafka", "Many small services, end-to-end p99", "Only the embedded log syncs"),
-    Line(SERVICES, "kafka", "The same, CPU time of broker and Iggy", "Only the embedded log syncs", is_efficiency=True),
-    Line(SYNCED_SERVICES, "kafka-sync", "The same, p99, Kafka with flush.messages=1", "Both sides sync"),
-)
+# ---- cells ----
 
 
 def number(value: float) -> str:
-    return f"{value:,.0f}" if value >= 100 else f"{value:.1f}" if value >= 10 else f"{value:.2f}"
+    digits = 0 if value >= 100 else 1 if value >= 10 else 3 if 0.001 <= value < 0.1 else 2
+    return f"{value:,.{digits}f}"
 
 
 def amount(result: Result, server: str) -> str:
-    return f"{number(result.median(server))} {result.unit.removeprefix('p99 ')}"
-
-
-def peers_of(server: str) -> tuple[str, ...]:
-    return ("kafka", "kafka-sync") if server in SYNCING else ("kafka",)
+    """Without the kind of a time, such as p99."""
+    return f"{number(result.median(server))} {result.unit.split()[-1]}"
 
 
 def lag_text(result: Result, server: str, peer: str, briefly: bool = False) -> str:
@@ -83,103 +52,119 @@ def spread_text(spread: Spread) -> str:
     return median + (f" ({spread.low:.2f}-{spread.high:.2f})" if spread.low < spread.high else "")
 
 
-def ratios_text(result: Result, server: str, ratio: Callable[[str, str], Spread | None]) -> str:
+def ratio_text(result: Result, server: str, peer: str, ratio: Callable[[str, str], Spread | None]) -> str:
     """ratio: of a server to a peer."""
-    parts = []
-    for peer in peers_of(server):
-        if spread := ratio(server, peer):
-            parts.append(spread_text(spread) + " to kafka-sync" * (peer == "kafka-sync"))
-        else:
-            parts.append(lag_text(result, server, peer))
-    return "; ".join(dict.fromkeys(filter(None, parts)))
+    spread = ratio(server, peer)
+    return spread_text(spread) if spread else lag_text(result, server, peer)
+
+
+def further_figures(result: Result, server: str) -> dict[str, str]:
+    labels = dict.fromkeys(label for run in result.runs_of(server) for label in run.more)
+    more = {label: number(spread.median) if (spread := result.own(server, label)) else "0" for label in labels}
+    more |= {label: number(spread.median) for field, label in TRAFFIC.items() if (spread := result.own(server, field))}
+
+    efficiency = result.efficiency(server, equal_peer(result.title, server))
+    return {"CPU efficiency": spread_text(efficiency)} | more if efficiency and result.title in WITH_EFFICIENCY else more
 
 
 def cells(result: Result, server: str) -> list[str]:
     """In the order of HEAD."""
-    shows_syncs = "kafka-sync" in result.runs
-    name = server + (", synced" if server in SYNCING else ", unsynced") * shows_syncs
+    is_synced = waits_for_disk(result.title, server)
+    name = server + (", synced" if is_synced else ", unsynced") * (result.title in WITH_ACKS_ALL)
     if server in result.failures:
         return [name, "failed", *[""] * (len(HEAD) - 2)]
 
-    def median(spread: Spread | None) -> str:
-        return number(spread.median) if spread else ""
+    equal = ratio_text(result, server, equal_peer(result.title, server), result.ratio)
+    unequal = ratio_text(result, server, "kafka", result.ratio) if is_synced and "kafka" in result.runs else ""
 
-    labels = dict.fromkeys(label for run in result.runs_of(server) for label in run.more)
-    more = {label: median(result.own(server, label)) or "0" for label in labels}
-    if result.title in WITH_EFFICIENCY and any(result.efficiency(server, peer) for peer in peers_of(server)):
-        more = {"CPU efficiency": ratios_text(result, server, result.efficiency)} | more
+    more = further_figures(result, server)
+    cpu = [number(spread.median) if (spread := result.own(server, field)) else "" for field in ("cpu_us", "iggy_cpu_us")]
+    cpu.append(more.pop("clients CPU", ""))
 
-    cpu = [median(result.own(server, "cpu_us")), median(result.own(server, "iggy_cpu_us")), more.pop("clients CPU", "")]
-    figure = "p99 " * result.unit.startswith("p99") + amount(result, server)
+    figure = " ".join([*result.unit.split()[:-1], amount(result, server)])
     also = ", ".join(f"{label} {value}" for label, value in more.items())
-    return [name, figure, ratios_text(result, server, result.ratio), *cpu, f"{result.memory_mb(server):,.0f}", also]
+    return [name, figure, equal, unequal, *cpu, f"{result.memory_mb(server):,.0f}", also]
+
+
+def filled_columns(head: list[str], lines: list[list[str]]) -> list[list[str]]:
+    """The head and the lines, without the columns that have no figure."""
+    used = [column for column in range(len(head)) if any(line[column] for line in lines)]
+    return [[line[column] for column in used] for line in (head, *lines)]
+
+
+def peaks_mb(results: Results) -> dict[str, float]:
+    servers = dict.fromkeys(server for row in results.rows for server in row.servers())
+    return {server: max(row.memory_mb(server) for row in results.rows) for server in servers}
+
+
+# ---- text ----
+
+
+def pair_line(result: Result, server: str, peer: str) -> str:
+    """Compares two of our programs. Empty unless both have run."""
+    spreads = {"result": result.ratio(server, peer), "CPU": result.ratio(server, peer, cpu=True),
+               "peak memory": result.memory_ratio(server, peer)}
+    parts = ", ".join(f"{label} {spread}" for label, spread in spreads.items() if spread)
+    return parts and f"  {server} to {peer}: {parts}"
 
 
 def row_text(result: Result) -> str:
-    lines = [HEAD, *([cell.replace("**", "") for cell in cells(result, server)] for server in result.servers())]
+    lines = filled_columns(HEAD, [[cell.replace("**", "") for cell in cells(result, server)] for server in result.servers()])
     widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
-
     aligned = ["  " + "  ".join(map(str.ljust, line, widths)).rstrip() for line in lines]
-    to_old = [f"  {name} to old-{name}: {spread}{cpu_remark(result, name, f'old-{name}')}"
-              for name in SERIES if (spread := result.ratio(name, f"old-{name}"))]
-    return "\n".join([result.title, *aligned, *to_old, *outcome_lines(result)]) + "\n"
+
+    pairs = [pair_line(result, name, f"{kind}-{name}") for name in ("log", "bridge") for kind in ("control", "old")]
+    failures = [f"  {name} FAILED: {reason}" for name, reason in result.failures.items()]
+    goals = [f"  goal of {goal.server}, {goal.bound}: {verdict}" for goal in result.goals if (verdict := result.verdict(goal))]
+    return "\n".join([result.title, *aligned, *filter(None, pairs), *failures, *goals]) + "\n"
+
+
+def summary(results: Results) -> str:
+    counts = Counter(row.verdict(goal) for row in results.rows for goal in row.goals)
+    lines = ["Goals: " + "; ".join(f"{counts[verdict]} {verdict}" for verdict in reversed(VERDICTS)) + "."]
+
+    peaks = peaks_mb(results)
+    lines.append("Peak memory: " + ", ".join(f"{server} {mb:,.0f} MB" for server, mb in peaks.items()) + ".")
+
+    for server, most in MEMORY_MB_MAX.items():
+        if server in peaks:
+            above = [f"{row.title} ({mb:.0f} MB)" for row in results.rows if (mb := row.memory_mb(server)) > most]
+            lines.append(f"At most {most} MB for {server}: {'MISSED in ' + '; '.join(above) if above else 'met'}.")
+    return "\n".join(lines) + "\n"
+
+
+# ---- Markdown ----
+
+
+def table(head: list[str], lines: list[list[str]]) -> str:
+    head, *lines = filled_columns(head, lines)
+    return "".join(f"| {' | '.join(line)} |\n" for line in (head, ["---"] * len(head), *lines)) if lines else ""
+
+
+def size_table(results: Results) -> str:
+    start = next((row for row in results.rows if row.title == START.title), Result(START.title, START.unit))
+
+    def line(server: str, peak_mb: float) -> list[str]:
+        idle = [start.median(server), start.memory_mb(server)] if server in start.servers() else []
+        return [server, *([f"{value:,.0f}" for value in idle] or ["", ""]), f"{peak_mb:,.0f}"]
+
+    peaks = peaks_mb(results)
+    servers = [server for server in ("kafka", *MEMORY_MB_MAX) if server in peaks]
+    return table(["server", "start, ms", "idle, MB", "peak, MB"], [line(server, peaks[server]) for server in servers])
 
 
 def markdown(results: Results) -> str:
     """Leaves out old-log and old-bridge, so that all figures are of one commit."""
-    by_title = {result.title: result for result in results.rows if result.title != START.title}
+    places = {row.title: place for place, row in enumerate(ROWS)}  # joined files can have another order
 
     lines = []
-    for row in ROWS:
-        if result := by_title.get(row.title):
-            servers = [name for name in row.servers if name in result.runs | result.failures and "old-" not in name]
-            lines += [[row.title * (server == servers[0]), *cells(result, server)] for server in servers]
+    for result in sorted(results.rows, key=lambda result: places.get(result.title, 0)):
+        if result.title != START.title:
+            servers = [name for name in result.runs | result.failures if not name.startswith("old-")]
+            lines += [[result.title * (server == servers[0]), *cells(result, server)] for server in servers]
 
+    about = results.about | {"command": f"`{results.about['command']}`"}
     sizes = size_table(results)
-    parts = [about_list(results.about), table(["row", *HEAD], lines), sizes and "### Size and start\n", sizes]
+    parts = ["".join(f"- {key}: {value}\n" for key, value in about.items()), table(["row", *HEAD], lines),
+             sizes and "### Size and start\n", sizes]
     return "\n".join(filter(None, parts))
-
-
-def bars(line: Line, result: Result) -> Bars:
-    ratio = result.efficiency if line.is_efficiency else result.ratio
-    ratios = {series: ratio(line.server(series), line.peer) for series in SERIES}
-    remarks = {series: lag_text(result, line.server(series), line.peer, briefly=True) for series in SERIES}
-    remarks |= {series: "failed" for series in SERIES if line.server(series) in result.failures}
-
-    cpu = result.own(line.peer, "cpu_us")
-    figure = f"{number(cpu.median)} µs for a record" if line.is_efficiency and cpu else amount(result, line.peer)
-    return Bars(line.label, ratios, ". ".join(filter(None, [line.syncs, f"Kafka: {figure}"])), remarks)
-
-
-def worst_line(series: str, lines: list[Line], by_title: dict[str, Result]) -> Line | None:
-    """The first line with the lowest ratio. A server that fails, or alone does not keep up, has the ratio 0."""
-    ratios = {}
-    for line in lines:
-        result, server = by_title[line.row.title], line.server(series)
-        if spread := bars(line, result).ratios[series]:
-            ratios[line] = spread.median
-        elif server in result.failures or (result.rounds_behind(server) and not result.rounds_behind(line.peer)):
-            ratios[line] = 0
-    return min(ratios, key=ratios.__getitem__, default=None)
-
-
-def chart(results: Results) -> str:
-    """The lines of CHART, and the worst row of each backend. Raises ValueError if no server is compared with Kafka."""
-    by_title = {result.title: result for result in results.rows}
-
-    def measured(lines: Iterable[Line]) -> list[Line]:
-        return [line for line in lines if line.row.title in by_title and line.peer in by_title[line.row.title].runs]
-
-    lines = measured(CHART)
-    others = measured(Line(row, peer, f"The worst row: {row.title}", "Both sides sync" * (peer == "kafka-sync"))
-                      for row in ROWS for peer in ("kafka", "kafka-sync"))
-    others += measured(Line(row, "kafka", f"The worst row: {row.title}", "Only Kafka does not sync", is_persisted=True)
-                       for row in ROWS if "bridge-sync" in row.servers)
-
-    for series in SERIES:
-        worst = worst_line(series, lines + others, by_title)
-        if worst and worst not in lines:
-            lines.append(worst)
-
-    note = "The services use librdkafka, most other rows Java. To sync is to wait for the disk."
-    return picture([bars(line, by_title[line.row.title]) for line in lines], results.about, note)

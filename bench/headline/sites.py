@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from compare.processes import compile_c, read_line, spawn
-from compare.servers import Servers, Subject, port_of, start_kafka
+from compare.servers import LISTENERS, Servers, Subject, port_of, start_kafka
 
 from tests.support.preload import compile_library
 from tests.support.server import free_ports
@@ -91,15 +91,36 @@ class Sites:
 
     @contextlib.contextmanager
     def new_servers(self, name: str, row: Row) -> Iterator[Servers]:
+        quota = [f"SYNC_GAP_US={1_000_000 // row.syncs_per_second}"] if row.syncs_per_second else []
         with tempfile.TemporaryDirectory(dir=self.folder) as folder, contextlib.ExitStack() as stack:
             yield Servers(stack, Path(folder), self.old_program, self.check_ms,
                           is_persisted=name == "bridge-sync" or row.has_slow_disk,
-                          wrapper=self.slow_disk if row.has_slow_disk else (), is_simulated=row.is_simulated)
+                          wrapper=(*self.slow_disk, *quota) if row.has_slow_disk else (), is_simulated=row.is_simulated)
 
     def new_kafka(self, servers: Servers) -> Site:
         folder, port = servers.subfolder("kafka"), free_ports()
         kafka = Subject("kafka", port, start_kafka(servers.stack, folder, port).pid)
         return Site(kafka, kafka, folder / "data")
+
+    def nearby(self, servers: Servers, name: str, row: Row, settings: dict[str, str]) -> Site:
+        if "bridge" in name:
+            assert row.is_simulated or not row.has_slow_disk  # the library cannot delay the syncs of Apache's server
+            bridge = servers.bridge(name, **settings)
+            return Site(bridge, bridge, servers.folder / "iggy")
+
+        own = {"FSYNC": "never"} if name == "log-nosync" else {}
+        own |= {"RETENTION_CHECK_MS": str(self.check_ms)} if row.segments_kept else {}
+        log = servers.ours(name, **settings, **own)[0]
+        return Site(log, log, servers.folder / name / "data")
+
+    def behind_proxy(self, servers: Servers, name: str, row: Row, settings: dict[str, str]) -> Site:
+        """As for Kafka, a further listener advertises the link. The server's TCP connections end at the relay."""
+        link = Link(servers.stack, self.relay, free_ports(), row.round_trip_ms)
+        listeners = {"LISTENERS": f"{LISTENERS},FAR:PLAINTEXT://127.0.0.1:{link.target_port}",
+                     "ADVERTISED_LISTENERS": f"FAR://127.0.0.1:{link.port}"}
+
+        site = self.nearby(servers, name, row, settings | listeners)
+        return replace(site, subject=replace(site.subject, port=link.port), link=link)
 
     def ours(self, servers: Servers, name: str, row: Row) -> Site:
         # As in Kafka's settings. The consumer's rate leaves out this wait.
@@ -107,21 +128,15 @@ class Sites:
         if row.has_small_producer:
             settings["THREADS"] = "1"  # otherwise the two clients would share an event loop only in some runs
 
-        if name.endswith("log"):
-            assert not row.round_trip_ms
-            settings |= {"RETENTION_CHECK_MS": str(self.check_ms)} if row.segments_kept else {}
-            log = servers.ours(name, **settings)[0]
-            return Site(log, log, servers.folder / name / "data")
-
-        assert row.is_simulated or not row.has_slow_disk  # the library cannot delay the syncs of Apache's server
-        folder = servers.folder / "iggy"
+        if row.is_proxied:
+            return self.behind_proxy(servers, name, row, settings)
         if not row.round_trip_ms:
-            bridge = servers.bridge(name, **settings)
-            return Site(bridge, bridge, folder)
+            return self.nearby(servers, name, row, settings)
 
+        assert "bridge" in name
         link = Link(servers.stack, self.relay, port_of(servers.iggy_address), row.round_trip_ms)
         near = servers.ours("near", **servers.bridge_settings(name))[0]
-        return Site(servers.bridge(name, IGGY_ADDR=f"127.0.0.1:{link.port}"), near, folder, link)
+        return Site(servers.bridge(name, IGGY_ADDR=f"127.0.0.1:{link.port}"), near, servers.folder / "iggy", link)
 
     def topic_settings(self, name: str, row: Row) -> dict[str, str]:
         settings = {"flush.messages": "1"} if name == "kafka-sync" else {}

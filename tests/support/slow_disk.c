@@ -5,18 +5,21 @@
  * HELD_READS    While this file exists, no cold read returns. Each of these reads appends one byte to it.
  * COLD_READ_US  A cold read takes so many microseconds for each MiB.
  * SLOW_SYNC_US  Each sync takes so many microseconds longer.
- * SLOW_PATHS    SLOW_SYNC_US applies only to files whose path contains this text.
+ * SYNC_GAP_US   Syncs begin at least so many microseconds apart, as under the quota of a network disk.
+ * SLOW_PATHS    The last two apply only to files whose path contains this text.
  */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
+#include <time.h>
 #include <unistd.h>
 
 static bool path_contains(int fd, const char *text) {
@@ -63,10 +66,32 @@ ssize_t preadv2(int fd, const struct iovec *pieces, int count, off_t at, int fla
     return preadv(fd, pieces, count, at);
 }
 
+static void wait_for_turn(void) {
+    static atomic_llong next_us; /* the earliest turn that no thread has taken */
+    const char *gap_us = getenv("SYNC_GAP_US");
+    if (!gap_us)
+        return;
+
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    const long long now_us = now.tv_sec * 1000000LL + now.tv_nsec / 1000;
+
+    long long seen_us = atomic_load(&next_us), turn_us;
+    do
+        turn_us = seen_us > now_us ? seen_us : now_us;
+    while (!atomic_compare_exchange_weak(&next_us, &seen_us, turn_us + strtoll(gap_us, NULL, 10)));
+
+    if (turn_us > now_us)
+        usleep((useconds_t)(turn_us - now_us));
+}
+
 static void delay_sync(int fd) {
     const char *text = getenv("SLOW_PATHS");
-    if (!text || path_contains(fd, text))
-        delay("SLOW_SYNC_US", 1);
+    if (text && !path_contains(fd, text))
+        return;
+
+    wait_for_turn();
+    delay("SLOW_SYNC_US", 1);
 }
 
 int fdatasync(int fd) {

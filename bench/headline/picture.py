@@ -1,12 +1,11 @@
-"""A chart: the speed of the embedded log and of the bridge, as ratios to Kafka."""
+"""Draws a chart as SVG: the speed of the embedded log and of the bridge, as ratios to Kafka."""
 
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from html import escape
 
-from .results import Results, Spread
-from .rows import START
+from compare.method import Spread
 
 SERIES = {"log": "embedded log", "bridge": "Iggy backend"}
 LABELS_WIDTH, PANEL_WIDTH, PANEL_GAP, MARGIN = 372, 232, 28, 16
@@ -27,15 +26,15 @@ text { font: 12px -apple-system, "Segoe UI", Helvetica, Arial, sans-serif; fill:
 
 @dataclass(frozen=True)
 class Bars:
-    """One row of the chart."""
+    """One row of the chart. Without ratios it is the heading of the next rows."""
 
     label: str
-    ratios: dict[str, Spread | None]  # for each of SERIES
+    ratios: dict[str, Spread | None] = field(default_factory=dict)  # for each of SERIES
     note: str = ""  # below the label
     remarks: dict[str, str] = field(default_factory=dict)  # in place of the bars that are missing
 
     def shows(self, server: str) -> bool:
-        return bool(self.ratios[server] or self.remarks.get(server))
+        return bool(self.ratios.get(server) or self.remarks.get(server))
 
 
 def text(x: float, y: float, words: str, anchor: str = "start", kind: str = "label") -> str:
@@ -79,25 +78,19 @@ def panel(left: float, server: str, rows: list[Bars], row_height: int) -> Iterat
 
     for number, row in enumerate(rows):
         y = TOP + (number + 0.5) * row_height
-        if spread := row.ratios[server]:
+        if spread := row.ratios.get(server):
             yield from bar(left, y, spread)
         elif remark := row.remarks.get(server):
             yield text(place(left, 1) - 5, y + 4, remark, "end", "note")
 
 
-def draw(results: Results) -> str:
-    """All rows of the comparison. Raises ValueError if the results have no ratio to Kafka."""
-    rows = [
-        Bars(row.title + (f" ({row.unit.split()[0]})" if row.is_time else ""),
-             {server: row.ratio(server, "kafka") for server in SERIES})
-        for row in results.rows if row.title != START.title
-    ]
-    return picture(rows, results.about, "Only the embedded log syncs to disk before it answers acks=all.")
+def picture(sections: dict[str, list[Bars]], about: dict[str, str], note: str) -> str:
+    """sections: by their heading. Leaves out the rows without a ratio or a remark. Raises ValueError if none is left."""
+    rows: list[Bars] = []
+    for heading, section in sections.items():
+        if shown := [row for row in section if any(map(row.shows, SERIES))]:
+            rows += [Bars(heading), *shown]
 
-
-def picture(rows: list[Bars], about: dict[str, str], note: str) -> str:
-    """Leaves out the rows without a ratio or a remark. Raises ValueError if none is left."""
-    rows = [row for row in rows if any(map(row.shows, SERIES))]
     servers = [server for server in SERIES if any(row.shows(server) for row in rows)]
     if not rows:
         raise ValueError("a chart needs runs of kafka, and of log or bridge")
@@ -120,7 +113,10 @@ def picture(rows: list[Bars], about: dict[str, str], note: str) -> str:
         y = TOP + number * row_height
         if number % 2 == 0:
             parts.append(box(MARGIN / 2, y, width - MARGIN, row_height, "stripe"))
-        parts.append(text(MARGIN, y + 15, row.label))
+        if row.ratios:
+            parts.append(text(MARGIN, y + 15, row.label))
+        else:
+            parts.append(text(MARGIN, y + row_height - 8, row.label, kind="head"))
         if row.note:
             parts.append(text(MARGIN, y + 15 + NOTE_HEIGHT, row.note, kind="note"))
 
