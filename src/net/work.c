@@ -137,6 +137,7 @@ void work_set_threads(enum work_kind kind, int threads_count) {
 enum status work_start(int threads_count) {
     assert(threads_count > 0 && pool.threads_count == 0);
     int total = 0;
+    pthread_mutex_lock(&pool.lock);
     pool.kind_threads_max = threads_count;
     for (int i = 0; i < WORK_KINDS_COUNT; i++) {
         pool.kinds[i].threads_count = 0;
@@ -145,7 +146,6 @@ enum status work_start(int threads_count) {
 
     pool.threads = mem_take_zeroed((size_t)total, sizeof *pool.threads);
     enum status st = pool.threads ? ST_OK : ST_NO_MEMORY;
-    pthread_mutex_lock(&pool.lock);
     for (int i = 0; !st && i < WORK_KINDS_COUNT; i++)
         st = kind_add_thread(&pool.kinds[i]);
     pthread_mutex_unlock(&pool.lock);
