@@ -32,7 +32,7 @@ from tests.support.migration import Side
 from tests.support.relay import Relay, delayed
 from tests.support.server import Server, free_ports
 
-from .import_speed import GROUPS, PARTITIONS, Load, fresh_target, import_command, measure, show_copy
+from .copies import GROUPS, Load, fresh_target, import_command, measure, show_copy
 from .rows import Figures, chosen, column, figure, need_program, show
 
 NEW_RECORDS, DELAY_SECONDS = 10_000, 0.02
@@ -128,7 +128,7 @@ def run(options: argparse.Namespace) -> None:
 
     with contextlib.ExitStack() as stack:
         source, far_address = start_source(stack)
-        load = Load(source, "cutover", 1, PARTITIONS)
+        load = Load(source, "cutover")
 
         if options.old:
             load.fill(records // 10, GROUPS)
