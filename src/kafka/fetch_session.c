@@ -94,8 +94,32 @@ static void add_changes(struct candidates *c, const struct fetch_req *in, bool w
 }
 
 /*
- * A partition keeps its first place, and gets its last entry. Partitions that have just had records go to the
- * end, so that they cannot fill every response. known may be NULL. False: the request has been closed.
+ * A partition keeps its first place, and gets its last entry. Only the changes, which begin at `first`, are
+ * sorted: a request usually has few. False: the request has been closed.
+ */
+static bool apply_changes(struct request *r, struct candidates *c, int32_t first) {
+    const int32_t changes_count = c->count - first;
+    const struct name_key **changes = names_sort(r, c->keys + first, changes_count);
+    bool *is_applied = request_array(r, bool, changes_count);
+    if (!is_applied)
+        return false;
+
+    for (int32_t i = 0; changes_count > 0 && i < c->count; i++) {
+        const struct name_key *key = names_find_last(changes, changes_count, &c->keys[i]);
+        if (!key)
+            continue;
+
+        const ptrdiff_t last = key - c->keys;
+        assert(last >= i && last >= first);
+        c->rows[i].asked = is_applied[last - first] ? NULL : c->rows[last].asked;
+        is_applied[last - first] = true;
+    }
+    return true;
+}
+
+/*
+ * Partitions that have just had records go to the end, so that they cannot fill every response. known may be
+ * NULL. False: the request has been closed.
  */
 static bool merge(struct request *r, const struct session_partitions *known, struct candidates *out) {
     const struct fetch_req *in = fetch_in(r);
@@ -117,17 +141,7 @@ static bool merge(struct request *r, const struct session_partitions *known, str
     }
     const int32_t known_count = out->count;
     add_changes(out, in, known != NULL);
-    if (out->count == known_count)
-        return true;
-
-    const struct name_place *places = names_place(r, out->keys, out->count);
-    for (int32_t i = known_count; places && i < out->count; i++) {
-        if (places[i].first == i)
-            continue;
-        out->rows[places[i].first].asked = out->rows[i].asked;
-        out->rows[i].asked = NULL;
-    }
-    return places != NULL;
+    return apply_changes(r, out, known_count);
 }
 
 static bool is_same_topic(const struct fetch_req_topic *a, const struct fetch_req_topic *b) {

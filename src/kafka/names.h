@@ -20,6 +20,16 @@ struct name_place {
     bool repeated; /* other elements have the same key */
 };
 
+/*
+ * Pointers to the keys, sorted, in the request's memory. Equal keys keep their order. NULL: the request has been
+ * closed.
+ */
+const struct name_key **names_sort(struct request *r, const struct name_key *keys, int32_t count) MUST_USE;
+
+/* The last of the keys of names_sort that equals `wanted`, in O(log n). NULL: none. */
+const struct name_key *names_find_last(const struct name_key *const *sorted, int32_t count,
+                                       const struct name_key *wanted);
+
 /* One row for each key, in the request's memory. In O(n log n), because there may be 65,536 keys. NULL: the request has been closed. */
 struct name_place *names_place(struct request *r, const struct name_key *keys, int32_t count) MUST_USE;
 

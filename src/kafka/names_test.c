@@ -52,3 +52,18 @@ TEST(sixty_five_thousand_equal_keys_are_placed_at_once) {
     CHECK(places[0].repeated);
     arena_release(&r.arena);
 }
+
+TEST(a_search_finds_the_last_of_equal_keys) {
+    const struct name_key keys[] = {{STR("b"), 0}, {STR("a"), 0}, {STR("b"), 0}, {STR("b"), 1},
+                                    {STR("a"), 0}, {STR("b"), 0}, {STR("c"), 0}};
+    const int32_t count = (int32_t)COUNT_OF(keys), expected[] = {5, 4, 5, 3, 4, 5, 6};
+    struct request r = {0};
+    arena_init(&r.arena, NULL, 0, ARENA_BYTES);
+
+    const struct name_key **sorted = names_sort(&r, keys, count);
+    for (int32_t i = 0; i < count; i++)
+        CHECK_EQ(names_find_last(sorted, count, &keys[i]) - keys, expected[i]);
+    CHECK(!names_find_last(sorted, count, &(struct name_key){STR("a"), 1}));
+    CHECK(!names_find_last(sorted, 0, &keys[0]));
+    arena_release(&r.arena);
+}

@@ -94,6 +94,13 @@ def test_partitions_are_forgotten_and_added_again(bootstrap):
     assert session.id == 0, "a session without partitions ends"
 
 
+def test_the_last_entry_of_a_repeated_partition_counts(bootstrap):
+    session = Session(bootstrap, "repeats", 3)
+    entries = [("repeats", partition, offset) for partition, offset in ((1, 50), (8, 0), (9, 0), (1, 0), (9, 0))]
+    answer = fetch(session.conn, entries, wait=0, sid=session.id, sep=1, forget=[{"name": "repeats", "parts": [8]}])
+    assert [(part["p"], part["err"]) for part in parts_of(answer)] == [(9, UNKNOWN_TOPIC)]
+
+
 def test_an_error_is_in_every_response(bootstrap):
     session = Session(bootstrap, "errors", 2)
     for changes in ({9: 0}, {}):
