@@ -8,12 +8,15 @@
  */
 #include "backend/embedded/convert.h"
 #include "backend/embedded/embedded_impl.h"
+#include "base/crc32c.h"
 #include "base/mem.h"
 #include "net/reservation.h"
 
 #define LOOP_BYTES_MAX ((int64_t)1 << 20) /* that a loop copies and checks for one request */
 /* After this many partitions whose next batch did not fit, the response counts as full. */
 #define MISSES_MAX 4
+/* Of the topics with one hash, so many are compared. Clients choose the names, so a chain can be long. */
+#define CHAIN_STEPS_MAX 8
 /* A smaller read takes too little time to be worth doing ahead. */
 #define AHEAD_BYTES_MIN ((int64_t)128 << 10)
 
@@ -21,6 +24,9 @@
 struct read_source {
     struct topic *topic; /* held */
     struct partition *partition;
+    struct read_source *first;          /* of the parts that name this topic; may be this one */
+    struct read_source *bucket, *chain; /* a hash table of the first ones, with a bucket in each source */
+    bool may_have_data;                 /* in the rest. Most parts of a wide read have no new records */
     struct store_read data;
     struct bytes *records;     /* owned: the part's slices, if nothing was converted */
     struct read_out converted; /* otherwise */
@@ -48,6 +54,10 @@ struct read_state {
 };
 
 static void source_drop_data(struct read_source *s) {
+    if (!s->may_have_data)
+        return;
+
+    s->may_have_data = false;
     store_read_release(&s->data);
     mem_free(s->records);
     s->records = NULL;
@@ -56,13 +66,64 @@ static void source_drop_data(struct read_source *s) {
     s->loan = NULL;
 }
 
-/* A request that has waited for records asks for permission again. Statuses as part_topic. */
-static enum status source_find(struct embedded *b, const struct access_user *user, struct read_source *s,
+/* The name of the part's topic, or else its id. */
+static struct str part_key(const struct backend_read_part *part) {
+    return part->topic.len < 0 ? (struct str){(const char *)part->id.b, sizeof part->id.b} : part->topic;
+}
+
+static bool parts_share_topic(const struct backend_read_part *a, const struct backend_read_part *b) {
+    return a->topic.len == b->topic.len &&
+           (a->topic.len < 0 ? uuid_equal(&a->id, &b->id)
+                             : a->topic.ptr == b->topic.ptr || str_equal(a->topic, b->topic));
+}
+
+/* The source of the first part that names the topic of this one. The parts before it have been entered. */
+static struct read_source *source_enter(struct read_state *state, int32_t index) {
+    const struct backend_read_part *parts = state->call->parts, *part = &parts[index];
+    struct read_source *sources = state->sources, *s = &sources[index];
+    if (index > 0 && parts_share_topic(part - 1, part))
+        return s[-1].first;
+
+    /* In a fetch session, the partitions of a topic do not stay together. */
+    const struct str key = part_key(part);
+    const uint32_t hash = crc32c(0, key.ptr, (size_t)key.len);
+    struct read_source **bucket = &sources[hash % (uint32_t)state->call->parts_count].bucket;
+    struct read_source *other = *bucket;
+    for (int step = 0; other && step < CHAIN_STEPS_MAX; step++, other = other->chain)
+        if (parts_share_topic(&parts[other - sources], part))
+            return other;
+
+    s->chain = *bucket;
+    *bucket = s;
+    return s;
+}
+
+/*
+ * All loops share the locks of the registry and of the users. So a part takes the topic and the permission from
+ * the first part of that topic, if that has had no error in this read. A request that has waited for records
+ * asks for permission again. Statuses as part_topic.
+ */
+static enum status source_find(struct read_state *state, struct read_source *s,
                                struct backend_read_part *part) {
+    struct embedded *b = state->backend;
+    const struct access_user *user = state->call->user;
+    if (!s->first)
+        s->first = source_enter(state, state->next);
+    assert(s->first <= s);
+
+    const bool is_found = s->first < s && !state->call->parts[s->first - state->sources].status;
+    struct topic *allowed = is_found ? s->first->topic : NULL;
     if (s->topic && !topic_deleted(s->topic))
-        return topic_may(b, user, ACTION_POLL, s->topic);
+        return s->topic == allowed ? ST_OK : topic_may(b, user, ACTION_POLL, s->topic);
+
     source_drop_data(s);
     topic_unref(s->topic);
+    if (allowed && !topic_deleted(allowed)) {
+        s->partition = topic_partition(allowed, part->partition);
+        s->topic = s->partition ? topic_ref(allowed) : NULL;
+        return s->partition ? ST_OK : ST_NOT_FOUND;
+    }
+
     s->topic = part_topic(b, user, ACTION_POLL, part, &s->partition);
     return part->status;
 }
@@ -197,6 +258,7 @@ static enum status part_get(struct read_state *state, struct backend_read_part *
     if (!read_may_begin(r, s->partition, part->offset, wait))
         return ST_UNAVAILABLE;
 
+    s->may_have_data = true;
     if (r->bytes == 0 && s->data.runs_count == 0)
         read_ahead_take(&state->backend->ahead,
                         (struct predicted_read){r->connection, s->partition, part->offset, room}, &s->data);
@@ -263,7 +325,7 @@ static bool read_parts(struct read_state *state, bool wait) {
         if (!state->next_read)
             source_drop_data(s);
         part_clear(part);
-        enum status st = source_find(state->backend, r->user, s, part);
+        enum status st = source_find(state, s, part);
         if (!st)
             st = part_read(state, part, s, wait);
         if (st == ST_AGAIN && !wait)
