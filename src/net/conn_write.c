@@ -6,6 +6,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include "base/stack.h"
 #include "net/conn_impl.h"
 #include "net/loop.h"
 #include "net/loop_impl.h"
@@ -55,7 +56,7 @@ static void conn_advance(struct conn *c, size_t n) {
 }
 
 static ssize_t conn_send_plain(struct conn *c, size_t *bytes_out) {
-    struct iovec pieces[PIECES_MAX];
+    struct iovec pieces[PIECES_MAX] NOT_ZEROED;
     size_t count = conn_gather(c, pieces, bytes_out);
     struct msghdr msg = {.msg_iov = pieces, .msg_iovlen = count};
     return *bytes_out > 0 ? sendmsg(c->fd, &msg, MSG_NOSIGNAL) : 0;

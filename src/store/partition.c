@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/stack.h"
 #include "store/batch_header.h"
 #include "store/core/file.h"
 #include "store/rewind.h"
@@ -360,8 +361,8 @@ static enum status prepare_segment(struct partition *p, int64_t bytes, int64_t r
 
 static enum status write_batches(struct partition *p, int fd, const struct store_batch *batches,
                                  int32_t count) {
-    uint8_t headers[CHUNK_BATCHES][BATCH_HEADER_BYTES];
-    struct iovec pieces[CHUNK_BATCHES * 2];
+    uint8_t headers[CHUNK_BATCHES][BATCH_HEADER_BYTES] NOT_ZEROED;
+    struct iovec pieces[CHUNK_BATCHES * 2] NOT_ZEROED;
     int64_t position = p->marks.written.position;
     enum status st = ST_OK;
     for (int32_t done = 0; !st && done < count;) {

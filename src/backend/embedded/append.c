@@ -24,6 +24,7 @@
 
 #include "backend/embedded/convert.h"
 #include "base/clock.h"
+#include "base/stack.h"
 #include "net/loop.h"
 
 #define ROUND_BATCHES_MAX 256
@@ -182,11 +183,11 @@ static enum status append_timed(struct partition_writer *w, const struct store_b
 }
 
 static enum status write_items(struct partition_writer *w, struct append_item **items, int32_t count) {
-    struct store_batch batches[ROUND_BATCHES_MAX];
+    struct store_batch batches[ROUND_BATCHES_MAX] NOT_ZEROED;
     int32_t good = 0;
     int64_t next = partition_end(w->partition);
     struct topic_appended appended = {0};
-    struct pending_batches pending; /* too large to be zeroed for each write */
+    struct pending_batches pending NOT_ZEROED;
     pending.count = 0;
 
     for (int32_t i = 0; i < count; i++) {
@@ -327,7 +328,7 @@ static int32_t take_queued(struct partition_writer *w, struct append_item **item
 
 void writer_write_run(struct work *work) {
     struct partition_writer *w = container_of(work, struct partition_writer, write_work);
-    struct append_item *items[ROUND_BATCHES_MAX];
+    struct append_item *items[ROUND_BATCHES_MAX] NOT_ZEROED;
     struct topic *topic = w->write_topic;
     for (int round = 0; round < ROUNDS_MAX; round++) {
         int32_t count = take_queued(w, items);
@@ -390,7 +391,7 @@ static void put_back(struct partition_writer *w, struct append_item **items, int
 
 /* One round, unless the disk is slow. False: the pool must write the next item. */
 static bool write_cheap(struct partition_writer *w) {
-    struct append_item *items[ROUND_BATCHES_MAX];
+    struct append_item *items[ROUND_BATCHES_MAX] NOT_ZEROED;
     rules_refresh(w);
     if (clock_us() < atomic_load(&w->backend->slow_until_us))
         return false;

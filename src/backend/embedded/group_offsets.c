@@ -20,6 +20,7 @@
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "base/search.h"
+#include "base/stack.h"
 #include "store/store_offsets.h"
 
 #define OWNER_PREFIX     'k'
@@ -91,7 +92,7 @@ void offset_ages_reset(struct offset_changes *c) {
 }
 
 enum status offset_ages_reset_group(struct embedded *b, struct str group, int32_t *count_out) {
-    struct owner_name owner;
+    struct owner_name owner NOT_ZEROED;
     owner_name_of(&owner, group);
     return store_offsets_touch(b->store, owner.name, commit_ms(&b->offset_changes), count_out);
 }
@@ -201,7 +202,7 @@ static enum status found_collect(struct embedded *b, struct str owner, struct fo
 }
 
 static void committed_read(struct embedded *b, struct backend_committed *call) {
-    struct owner_name owner;
+    struct owner_name owner NOT_ZEROED;
     owner_name_of(&owner, call->group);
     call->status = ST_OK;
     for (int32_t i = 0; !call->all && i < call->parts_count; i++)
@@ -303,7 +304,7 @@ static void commit_parts(struct embedded *b, struct backend_commit *call, struct
 
 /* True: there is something to sync. */
 static bool commit_write(struct embedded *b, struct backend_commit *call) {
-    struct owner_name owner;
+    struct owner_name owner NOT_ZEROED;
     struct store_offset *rows = mem_take_zeroed((size_t)call->parts_count + 1, sizeof *rows);
     owner_name_of(&owner, call->group);
     call->deleted_count = 0;
@@ -321,7 +322,7 @@ static bool commit_write(struct embedded *b, struct backend_commit *call) {
 }
 
 static bool group_delete(struct embedded *b, struct backend_groups *call) {
-    struct owner_name owner;
+    struct owner_name owner NOT_ZEROED;
     int32_t count = 0;
     owner_name_of(&owner, call->to_delete);
     call->status = owner.name.len > 0 ? store_offsets_remove(b->store, owner.name, NULL, -1, &count) : ST_OK;
@@ -559,7 +560,7 @@ static enum status stop_at_first(void *found, const struct store_offset *o) {
 }
 
 bool embedded_group_has_offsets(struct backend *b, struct str group) {
-    struct owner_name owner;
+    struct owner_name owner NOT_ZEROED;
     bool found = false;
     owner_name_of(&owner, group);
     (void)!store_offsets_each(embedded_of(b)->store, owner.name, stop_at_first, &found);
