@@ -256,6 +256,8 @@ struct backend_read {
     bool may_compress, has_all_codecs;
     /* The client waits for any record and then fetches again, so a record that arrives now may be left for the next read. */
     bool comes_back;
+    /* Otherwise the embedded log may end a part after about 1 MiB, so that the read can stay on the loop. */
+    bool fills_parts;
     bool is_immediate;   /* the client does not wait, and takes an empty result for the end */
     uint64_t connection; /* as in backend_append */
     /* For backend_read_release: the part with which the next read will probably begin. NULL: unknown. */

@@ -1,7 +1,8 @@
 /*
  * Reads. The parts are read one after the other on the caller's loop, as long as the data is in the page cache and already in the format that the
- * client wants. The first part that would block, and all after it, are read in the work pool. Connections that read the same newest
- * records share them (shared_pages.h), and a backlog is read ahead (read_ahead.h).
+ * client wants. The first part that would block or exceed LOOP_BYTES_MAX, and all after it, are read in the
+ * work pool. Connections that read the same newest records share them (shared_pages.h), and a backlog is read
+ * ahead (read_ahead.h).
  *
  * In the pool, a read moves on to the next kind of work only when a part needs that (enum read_stage). So readers
  * of the page cache do not queue behind readers of the disk.
@@ -291,7 +292,8 @@ static enum status part_read(struct read_state *state, struct backend_read_part 
         return ST_OUT_OF_RANGE;
     if (part->offset < end && (r->bytes == 0 || (room > 0 && state->misses < MISSES_MAX))) {
         /* Without waiting, the store returns only about 1 MiB. The pool fills a larger part. */
-        if (!wait && state->stage != READ_ON_LOOP && !state->next_read && room > LOOP_BYTES_MAX &&
+        const bool must_fill = r->fills_parts || state->stage != READ_ON_LOOP;
+        if (!wait && must_fill && !state->next_read && room > LOOP_BYTES_MAX &&
             partition_bytes_after(s->partition, part->offset) > LOOP_BYTES_MAX)
             return ST_AGAIN;
 
@@ -376,7 +378,7 @@ void embedded_read(struct backend *backend, struct backend_read *r) {
     read_run(&state->work);
 }
 
-/* The topic of the client's next read, held. NULL: that read is unknown, small, or better shared. */
+/* The topic of the client's next read, held. NULL: that read is unknown, small, large, or better shared. */
 static struct topic *read_predict(const struct read_state *state, struct predicted_read *out) {
     const struct backend_read *r = state->call;
     const struct backend_read_part *part = r->next_part;
@@ -391,6 +393,10 @@ static struct topic *read_predict(const struct read_state *state, struct predict
         .offset = part->bytes > 0 ? s->data.next_offset : part->offset,
         .bytes_max = part->bytes_max < r->bytes_max ? part->bytes_max : r->bytes_max,
     };
+
+    /* Records that were read ahead could not fill a larger part. */
+    if (out->bytes_max > LOOP_BYTES_MAX)
+        return NULL;
 
     /* Converted or borrowed records need not end where s->data ends. */
     if (out->bytes_max < AHEAD_BYTES_MIN || (part->bytes > 0 && !s->records))

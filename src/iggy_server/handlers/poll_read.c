@@ -15,6 +15,9 @@
 #define READ_GROWTH      4
 #define MESSAGE_OVERHEAD 64 /* a small Kafka record is this much longer as an Iggy message */
 
+/* A FetchMessages cannot continue. If it wants more than this from its only partition, the work pool reads. */
+#define FETCH_LOOP_BYTES_MAX ((int64_t)2 << 20)
+
 static void poll_on_turn(struct op *op);
 static void poll_on_read(struct op *op);
 static void poll_on_next_read(struct op *op);
@@ -113,6 +116,7 @@ static void poll_read(struct poll *p) {
     p->read.parts_count = p->parts_count;
     p->read.memory = &p->memory;
     p->read.bytes_max = MIN(p->read_bytes + extra_bytes, p->memory.bytes);
+    p->read.fills_parts = p->is_fetch && p->parts_count == 1 && p->read_bytes > FETCH_LOOP_BYTES_MAX;
     p->read.deadline_ms = loop_now_ms(cmd->loop) + POLL_STEP_MS;
 
     for (int32_t i = 0; i < p->parts_count; i++) {

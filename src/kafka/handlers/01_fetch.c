@@ -42,7 +42,7 @@
 #define WAIT_SHORT_MS_MAX 5000 /* while half of the memory budget is used */
 #define WAIT_TICK_MS      20 /* longer waits end at multiples of this, so that an idle loop wakes up less often */
 
-/* Of a response, for each RTT_US of the client's round trip: 2 GB/s. */
+/* Of a response, for each RTT_US of the round trip that the kernel measures: 2 GB/s. */
 #define BYTES_PER_RTT  ((int64_t)1 << 20)
 #define RTT_US         500
 #define BYTES_PER_PART 1024 /* at least, because each Fetch costs both sides a pass over all its partitions */
@@ -426,6 +426,7 @@ void fetch_handle(struct request *r) {
     f->read.is_immediate = in->max_wait_ms <= 0 || in->min_bytes <= 0;
     f->answer_now |= f->read.is_immediate || f->read.parts_count == 0;
     f->read.connection = r->connection;
+    f->read.fills_parts = true;
     f->read.may_compress = true;
     f->read.has_all_codecs = r->version >= CODECS_FROM;
     f->read.comes_back = in->max_wait_ms > 0 && in->min_bytes == 1;
