@@ -60,3 +60,70 @@ TEST(an_empty_response_halves_the_window) {
     fetch_window_end(&window, 0, (struct backend_distance){.window_us = WINDOW_US}, now_us);
     CHECK_EQ(bytes_for(PARTS_MAX, 0), FETCH_WINDOWS_BYTES_MAX / 2);
 }
+
+/* ---- the distance to the client (D2-92) ---- */
+
+static void connect_with_pause(int64_t pause_us) {
+    window = (struct fetch_window){0};
+    fetch_window_greet(&window, ++now_us);
+    now_us += pause_us;
+    fetch_window_on_request(&window, false, now_us);
+}
+
+/* With near storage: the number of full responses above 1 MiB. The consumer takes mib_us for each MiB. */
+static int count_large(int responses_count, int64_t round_trip_us, int64_t mib_us) {
+    int count = 0;
+    for (int i = 0; i < responses_count; i++) {
+        fetch_window_on_request(&window, true, now_us);
+        const int64_t bytes = MAX(bytes_for(12, 0), MIB);
+        fetch_window_end(&window, bytes, (struct backend_distance){0}, ++now_us);
+
+        now_us += round_trip_us + bytes * mib_us / MIB;
+        count += bytes > MIB;
+    }
+    return count;
+}
+
+TEST(a_distant_client_has_a_window_except_in_its_first_response_and_in_probes) {
+    connect_with_pause(80000);
+    CHECK_EQ(count_large(40, 80000, 20000), 37);
+    CHECK_EQ(bytes_for(12, 0), 12 * MIB);
+}
+
+TEST(a_nearby_client_has_no_window_however_slow_it_is) {
+    connect_with_pause(300);
+    CHECK_EQ(count_large(40, 80000, 20000), 0);
+}
+
+TEST(a_client_without_a_handshake_has_no_window_even_after_a_ping) {
+    window = (struct fetch_window){0};
+    CHECK_EQ(count_large(10, 80000, 20000), 0);
+
+    fetch_window_greet(&window, now_us - 80000);
+    CHECK_EQ(count_large(10, 80000, 20000), 0);
+}
+
+TEST(a_nearby_client_with_a_slow_start_loses_its_window_after_the_first_probe) {
+    connect_with_pause(80000);
+    CHECK_EQ(count_large(1, 80000, 0), 0);
+    CHECK(count_large(30, 100, 3000) > 0);
+    CHECK_EQ(count_large(100, 100, 3000), 0);
+}
+
+TEST(a_client_that_works_for_seconds_loses_its_window_by_halves) {
+    connect_with_pause(80000);
+    CHECK_EQ(count_large(40, 8000000, 0), 3);
+}
+
+TEST(other_requests_of_a_distant_client_do_not_make_it_near) {
+    connect_with_pause(80000);
+    (void)count_large(2, 80000, 0);
+
+    fetch_window_on_request(&window, false, window.answered_us + 1);
+    CHECK_EQ(count_large(5, 80000, 0), 5);
+}
+
+TEST(distant_storage_has_no_probes) {
+    for (int count = 3; count < 20; count++)
+        CHECK_EQ(consume(count, WINDOW_US, 20000, 1000), FETCH_WINDOWS_BYTES_MAX);
+}

@@ -243,6 +243,7 @@ void request_run(struct request *r) {
     }
     r->api = api_find(header.api_key);
     s->is_producing = r->api && r->api->handle == produce_handle;
+    fetch_window_on_request(&s->fetch_window, r->api && r->api->handle == fetch_handle, r->started_us);
     r->version = header.api_version;
     r->correlation_id = header.correlation_id;
     r->client_id = header.client_id;
@@ -270,6 +271,8 @@ void request_run(struct request *r) {
 static void request_measure(struct request *r) {
     const int64_t now_us = clock_us();
     metrics_request(r->session->metrics, r, now_us);
+    if (r->api->handle == api_versions_handle)
+        fetch_window_greet(&r->session->fetch_window, now_us);
 
     /* After these two, the next request may name the library: ApiVersions of an unknown version, and SASL. */
     const bool is_identified = r->in && r->api->key != TOKEN_API_KEY;
