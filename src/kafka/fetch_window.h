@@ -23,11 +23,11 @@
 /* Zeroed: there was no response. */
 struct fetch_window {
     int64_t bytes;
-    int64_t greeted_us;      /* of the response to ApiVersions, until the next request; otherwise 0 */
-    int64_t answered_us;     /* of the last response to a Fetch */
-    int64_t pause_us;        /* the shortest one; 0: none is known */
-    int32_t responses_count; /* since the last probe */
-    bool is_probe;           /* the next response gets no window */
+    int64_t greeted_us;  /* of the response to ApiVersions, until the next request; otherwise 0 */
+    int64_t answered_us; /* of the last response to a Fetch */
+    int64_t pause_us;    /* the shortest one; 0: none is known */
+    int64_t responses_count;
+    bool is_probe; /* the next response gets no window */
 };
 
 /* After a response to ApiVersions. */

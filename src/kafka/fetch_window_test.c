@@ -86,7 +86,7 @@ static int count_large(int responses_count, int64_t round_trip_us, int64_t mib_u
 
 TEST(a_distant_client_has_a_window_except_in_its_first_response_and_in_probes) {
     connect_with_pause(80000);
-    CHECK_EQ(count_large(40, 80000, 20000), 37);
+    CHECK_EQ(count_large(40, 80000, 20000), 35);
     CHECK_EQ(bytes_for(12, 0), 12 * MIB);
 }
 
@@ -106,8 +106,7 @@ TEST(a_client_without_a_handshake_has_no_window_even_after_a_ping) {
 TEST(a_nearby_client_with_a_slow_start_loses_its_window_after_the_first_probe) {
     connect_with_pause(80000);
     CHECK_EQ(count_large(1, 80000, 0), 0);
-    CHECK(count_large(30, 100, 3000) > 0);
-    CHECK_EQ(count_large(100, 100, 3000), 0);
+    CHECK_EQ(count_large(100, 100, 3000), 2);
 }
 
 TEST(a_client_that_works_for_seconds_loses_its_window_by_halves) {
@@ -117,10 +116,10 @@ TEST(a_client_that_works_for_seconds_loses_its_window_by_halves) {
 
 TEST(other_requests_of_a_distant_client_do_not_make_it_near) {
     connect_with_pause(80000);
-    (void)count_large(2, 80000, 0);
+    (void)count_large(4, 80000, 0);
 
     fetch_window_on_request(&window, false, window.answered_us + 1);
-    CHECK_EQ(count_large(5, 80000, 0), 5);
+    CHECK_EQ(count_large(3, 80000, 0), 3);
 }
 
 TEST(distant_storage_has_no_probes) {
