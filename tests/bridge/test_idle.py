@@ -1,22 +1,24 @@
 """What a gateway asks its Iggy server for while nothing happens there, and that it misses nothing."""
 
+import contextlib
+import time
+
 import pytest
 
+from tests.bridge.kinds import APACHE
+from tests.bridge.quiet import BEYOND_WAITS, create, fetch_topics
+from tests.support.asks import write
+from tests.support.bridge import gateway
 from tests.support.deployment import deployment
 from tests.support.faults import Faults
-from tests.support.kwire import Conn, batch, mktopic, produce
+from tests.support.kwire import Conn, batch, fetch_body, mktopic, perr, produce
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
-PING, CHANGES, TOPIC, TOPICS = 1, 17, 300, 301  # src/iggy/commands.def
+PING, CHANGES, FETCH, TOPIC, TOPICS = 1, 17, 109, 300, 301  # src/iggy/commands.def
 CONSUMERS, EACH = 20, 12  # topics of a consumer
 NAMES = [f"topic-{number}" for number in range(CONSUMERS * EACH)]
-
-
-def create(conn, names):
-    topics = [{"name": name, "n": 1, "rf": -1, "assigns": [], "configs": []} for name in names]
-    answer = conn.rq("CreateTopics", 5, {"topics": topics, "timeout": 60000, "validate": False}, t=60)
-    assert {topic["err"] for topic in answer["topics"]} == {0}, answer
 
 
 def fetch_all(consumers, wait_ms):
@@ -50,6 +52,59 @@ def test_consumers_without_records_cost_the_server_only_heartbeats():
         while not (found := fetch_all(consumers, 5000)):
             pass
         assert list(found) == [NAMES[7]]
+
+
+@pytest.mark.parametrize("kind", ["0.11", APACHE[0]])
+@pytest.mark.protocol_0_11
+def test_one_listing_serves_the_consumers_of_all_loops(kind):
+    """D2-95. No loop has enough topics for a listing of its own. A slow machine makes the counts smaller."""
+    names, listings = NAMES[:24], 10
+    with deployment(kind, between=Faults, THREADS=8) as bridge, contextlib.ExitStack() as stack:
+        writer, *consumers = (stack.enter_context(contextlib.closing(Conn(bridge.bootstrap))) for _ in range(1 + len(names)))
+        create(writer, names)
+        for name, consumer in zip(names, consumers, strict=True):
+            consumer.send("Fetch", 11, fetch_body(11, [(name, 0, 0)], wait=60_000))
+        commands = bridge.proxy.commands
+
+        def is_cheap():
+            began, before = time.monotonic(), commands.copy()
+            wait_until(lambda: commands[TOPICS] >= before[TOPICS] + listings, "listings")
+            asked, ticks = commands - before, (time.monotonic() - began) * 10
+            return asked[TOPICS] <= ticks + 2 and asked[TOPIC] < len(names)
+
+        wait_until(is_cheap, "one listing in each tick")
+
+        other = stack.enter_context(gateway(bridge.server.iggy_address, **bridge.settings))
+        with contextlib.closing(Conn(other.bootstrap)) as conn:
+            for name, consumer in zip(names, consumers, strict=True):
+                write(conn, name, [b"v"])
+                assert perr(consumer.recv(60))["rec"]
+
+
+@pytest.mark.parametrize("threads", [1, 2])
+def test_quiet_topics_beyond_the_waits_cost_no_request_of_their_own(threads):
+    """D2-97 with one loop, whose sessions are full. D2-98 with two, which would have room."""
+    with deployment("0.12", between=Faults, THREADS=threads) as bridge, contextlib.ExitStack() as stack:
+        conns = [stack.enter_context(contextlib.closing(Conn(bridge.bootstrap))) for _ in range(threads)]
+        shares = [BEYOND_WAITS[number::threads] for number in range(threads)]
+        create(conns[0], BEYOND_WAITS)
+        commands = bridge.proxy.commands
+
+        def fetch():
+            return set().union(*(fetch_topics(conn, share) for conn, share in zip(conns, shares, strict=True)))
+
+        def is_cheap():
+            before = commands.copy()
+            assert not any(fetch() for _ in range(3))
+            asked = commands - before
+            return asked[TOPICS] > 0 and asked[FETCH] + asked[TOPIC] < 10
+
+        wait_until(is_cheap, "three Fetches that cost only listings")
+
+        with contextlib.closing(Conn(bridge.server.bootstrap)) as other:
+            for name in BEYOND_WAITS[0], BEYOND_WAITS[-1]:
+                write(other, name, [b"v"])
+        wait_until(lambda: fetch() == {BEYOND_WAITS[0], BEYOND_WAITS[-1]}, "both records")
 
 
 def listed(conn):

@@ -16,6 +16,7 @@
 #include "backend/iggy/metadata/feed.h"
 #include "backend/iggy/metadata/listing.h"
 #include "backend/iggy/metadata/other_streams.h"
+#include "backend/iggy/metadata/shared_listing.h"
 #include "backend/iggy/metadata/stream_room.h"
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/metrics.h"
@@ -213,6 +214,8 @@ static enum status bridge_build(struct bridge *b) {
     if (!st)
         st = other_streams_new(&b->other_streams);
     if (!st)
+        st = shared_listing_new(&b->shared_listing);
+    if (!st)
         st = group_renewal_new(&b->group_renewal);
     b->per_loop = mem_take_zeroed((size_t)b->settings.loops_count, sizeof *b->per_loop);
     if (!b->per_loop)
@@ -334,6 +337,7 @@ void iggy_backend_free(struct backend *backend) {
     stream_room_free(b->stream_room);
     turns_free(b->turns);
     other_streams_free(b->other_streams);
+    shared_listing_free(b->shared_listing);
     budget_free(b->decoding);
     budget_free(b->decoding_small);
     budget_free(b->answers);

@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from tests.bridge.quiet import BEYOND_WAITS, create, fetch_topics
 from tests.bridge.standin.rig import Rig, offsets_of
 from tests.support import kwire
 from tests.support.metrics import metrics
@@ -55,6 +56,26 @@ def test_an_idle_consumer_costs_nothing_also_after_its_primaries_have_moved(clus
         for partition in PARTITIONS:
             rig.fill(partition)
         reader.reach([count] * 6)
+
+
+@pytest.mark.parametrize("written", ["single", pytest.param(BEYOND_WAITS[-1], marks=pytest.mark.release)])
+def test_counters_replace_the_reads_of_quiet_topics_and_hide_no_record_if_they_lag(cluster, rig, tmp_path, written):
+    """D2-97, D2-99. The topic "single" has one replica, so each Fetch asks its primary."""
+    names = [*BEYOND_WAITS, "single"]
+    create(rig.conn, BEYOND_WAITS)
+    rig.create("single", factor=1)
+
+    def is_cheap():
+        before = reads(cluster)
+        assert not any(fetch_topics(rig.conn, names) for _ in range(3))
+        return 3 <= reads(cluster) - before < 20
+
+    wait_until(is_cheap, "three Fetches that read one topic")
+
+    with Rig(cluster, tmp_path) as other:
+        cluster.lag(cluster.leader())
+        other.fill(0, topic=written)
+    wait_until(lambda: fetch_topics(rig.conn, names) == {written}, "the record")
 
 
 @pytest.mark.parametrize("how", ["stop", "hang"])

@@ -49,6 +49,7 @@ struct producers;
 struct seen_producers;
 struct metadata_cache;
 struct settings_log;
+struct shared_listing;
 struct stream_room;
 struct turns;
 
@@ -66,18 +67,20 @@ struct bridge {
     struct budget *decoding, *decoding_small; /* D1-43: owned; what mapped records may hold at once */
     /* Owned. For answers to sends, lookups and changes, which must not wait for memory: they free some. */
     struct budget *answers;
-    struct ends *ends;                   /* owned; metadata/ends.h */
-    struct page_cache *pages;            /* owned; pages/page_cache.h */
-    struct cluster_log *log;             /* owned; cluster/cluster_log.h. NULL without CLUSTER=on */
-    struct commits *commits;             /* owned; commits/commits.h. NULL without CLUSTER=on */
-    struct settings_log *settings_log;   /* owned; settings/settings_log.h */
-    struct stream_room *stream_room;     /* owned; metadata/stream_room.h */
-    struct turns *turns;                 /* owned; topics/turns.h */
-    struct group_renewal *group_renewal; /* owned; settings/group_settings.h */
-    struct offsets_topic *offsets_topic; /* owned; groups/offsets_topic.h */
-    struct other_streams *other_streams; /* owned; metadata/other_streams.h */
-    struct bridge_loop *per_loop;        /* owned; settings.loops_count of them */
-    struct loop_call closed;             /* ended by each loop that has closed its connections */
+    struct ends *ends;                     /* owned; metadata/ends.h */
+    struct page_cache *pages;              /* owned; pages/page_cache.h */
+    struct cluster_log *log;               /* owned; cluster/cluster_log.h. NULL without CLUSTER=on */
+    struct commits *commits;               /* owned; commits/commits.h. NULL without CLUSTER=on */
+    struct settings_log *settings_log;     /* owned; settings/settings_log.h */
+    struct stream_room *stream_room;       /* owned; metadata/stream_room.h */
+    struct turns *turns;                   /* owned; topics/turns.h */
+    struct group_renewal *group_renewal;   /* owned; settings/group_settings.h */
+    struct offsets_topic *offsets_topic;   /* owned; groups/offsets_topic.h */
+    struct other_streams *other_streams;   /* owned; metadata/other_streams.h */
+    struct shared_listing *shared_listing; /* owned; metadata/shared_listing.h */
+    _Atomic int32_t waits_count;           /* requests of all loops that wait at the server for messages */
+    struct bridge_loop *per_loop;          /* owned; settings.loops_count of them */
+    struct loop_call closed;               /* ended by each loop that has closed its connections */
 };
 
 struct bridge_metrics {

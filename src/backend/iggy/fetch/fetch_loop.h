@@ -20,11 +20,13 @@ struct fetch_loop {
     struct watch_bucket watched[WATCH_BUCKETS]; /* watch.c */
 
     /* lookups.c */
-    int64_t second;        /* monotonic */
-    int32_t quiet_count;   /* topics without another writer that were looked up in it */
-    int32_t quiet_before;  /* the same for the second before */
-    int32_t listed_count;  /* topics in the last listing */
-    int64_t list_after_ms; /* after a listing has failed */
+    _Atomic int64_t second;       /* monotonic; read by other loops, as the next two */
+    _Atomic int32_t quiet_count;  /* topics without another writer that were looked up in it */
+    _Atomic int32_t quiet_before; /* the same for the second before */
+    int32_t others_count;         /* such topics of the other loops, */
+    int64_t others_tick;          /* as they were counted in this tick */
+    int32_t listed_count;         /* topics in the last listing */
+    int64_t list_after_ms;        /* after a listing has failed */
 };
 
 /* Before the loops run. ST_NO_MEMORY. */

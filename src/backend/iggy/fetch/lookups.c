@@ -4,6 +4,7 @@
 
 #include "backend/iggy/fetch/fetch_loop.h"
 #include "backend/iggy/metadata/ends.h"
+#include "base/le.h"
 #include "base/mem.h"
 #include "net/loop.h"
 
@@ -11,7 +12,11 @@
 #define QUIET_TOPICS_MIN   8
 #define LISTED_FOR_ONE_MAX 20
 
-#define TRUST_MS        20000 /* a listing has only sums, so each topic is still read this often */
+/* A listing has only sums, so topics are still read alone: TRUST_TOPICS in TRUST_MS, all in TRUST_MS_MAX. */
+#define TRUST_MS     ((int64_t)20000)
+#define TRUST_MS_MAX ((int64_t)300000)
+#define TRUST_TOPICS 400
+
 #define FAILED_PAUSE_MS 10000
 
 /* A topic whose new messages a listing cannot explain is read alone for a time, which doubles with each failure. */
@@ -114,25 +119,61 @@ static bool topic_has_other_writer(struct ends *ends, const struct topic_metadat
 
 /* ---- listings ---- */
 
-static bool listing_pays(struct fetch_loop *f, struct topic_metadata *m, const struct fresh_lookup *lookup) {
-    const int64_t now_ms = loop_now_ms(f->loop->loop), second = now_ms / 1000;
-    if (!topic_is_predictable(m, lookup, now_ms) || now_ms - m->requested_ms > TRUST_MS ||
-        now_ms < f->list_after_ms)
-        return false;
+/* An estimate, if f belongs to another loop. */
+static int32_t loop_quiet_count(const struct fetch_loop *f, int64_t second) {
+    const int32_t count = f->quiet_count, before = f->quiet_before;
+    return second - f->second <= 1 ? MAX(count, before) : 0;
+}
 
+/* Counts m among the quiet topics. Returns those of all loops; each loop that reads a topic counts it. */
+static int32_t quiet_topics_add(struct fetch_loop *f, struct topic_metadata *m, int64_t now_ms) {
+    const struct bridge *b = f->loop->bridge;
+    const int64_t second = now_ms / 1000, tick = now_ms / METADATA_FRESH_MS;
     if (second != f->second) {
         f->quiet_before = second == f->second + 1 ? f->quiet_count : 0;
         f->quiet_count = 0;
         f->second = second;
     }
-    f->quiet_count += m->counted_second != second;
+    if (m->counted_second != second)
+        f->quiet_count++;
     m->counted_second = second;
 
-    const int32_t count = MAX(f->quiet_count, f->quiet_before);
+    if (tick != f->others_tick) {
+        f->others_tick = tick;
+        f->others_count = 0;
+        for (const struct bridge_loop *l = b->per_loop; l < b->per_loop + b->settings.loops_count; l++)
+            f->others_count += l == f->loop ? 0 : loop_quiet_count(l->fetch, second);
+    }
+    return loop_quiet_count(f, second) + f->others_count;
+}
+
+bool topic_is_due(const struct topic_metadata *m, int32_t quiet_count, int64_t now_ms) {
+    const int64_t age_ms = now_ms - m->requested_ms;
+    const int64_t period_ms = MIN((quiet_count + TRUST_TOPICS - 1) / TRUST_TOPICS * TRUST_MS, TRUST_MS_MAX);
+    if (period_ms <= TRUST_MS || m->growth != GROWTH_NONE)
+        return age_ms > TRUST_MS;
+
+    /* The id gives each topic its own moment in the period, so that the requests do not come all at once. */
+    const int64_t since_turn_ms = (now_ms + le_get32(m->facts.id.b + 12)) % period_ms;
+    return age_ms > since_turn_ms || now_ms - metadata_true_ms(m) > TRUST_MS;
+}
+
+static bool listing_pays(struct fetch_loop *f, struct topic_metadata *m, const struct fresh_lookup *lookup) {
+    const int64_t now_ms = loop_now_ms(f->loop->loop);
+    if (!topic_is_predictable(m, lookup, now_ms) || now_ms < f->list_after_ms)
+        return false;
+
+    int32_t count = quiet_topics_add(f, m, now_ms);
+    if (topic_is_due(m, count, now_ms))
+        return false;
+
+    /* Otherwise the first topics beyond the waits would each cost ten requests a second. */
+    count += m->lacks_wait ? f->loop->bridge->waits_count : 0;
     return count >= QUIET_TOPICS_MIN && count >= f->listed_count / LISTED_FOR_ONE_MAX;
 }
 
-static bool listing_confirms(struct ends *ends, const struct listing *list, struct topic_metadata *m) {
+static bool listing_confirms(struct bridge_loop *l, const struct listing *list, struct topic_metadata *m) {
+    struct ends *ends = l->bridge->ends;
     const struct listed_topic *listed = listing_find(list, m->name);
     if (!listed || m->growth == GROWTH_UNKNOWN)
         return false;
@@ -151,10 +192,12 @@ static bool listing_confirms(struct ends *ends, const struct listing *list, stru
             return false;
         }
         m->growth = GROWTH_APPENDS;
+        m->grown_ms = list->requested_ms;
         m->list_pause_ms = 0;
     }
 
-    m->listed_ms = MAX(m->listed_ms, list->requested_ms);
+    /* The time of another loop can be ahead, and would confirm the topic for requests that come later. */
+    m->listed_ms = MAX(m->listed_ms, MIN(list->requested_ms, loop_now_ms(l->loop)));
     return true;
 }
 
@@ -174,7 +217,7 @@ static void lookup_on_listing(struct op *op) {
         l->fetch->list_after_ms = loop_now_ms(l->loop) + FAILED_PAUSE_MS;
 
     struct topic_metadata *m = metadata_cached(l, lookup->topic.name, &lookup->topic.id);
-    const bool is_confirmed = list && m && listing_confirms(l->bridge->ends, list, m);
+    const bool is_confirmed = list && m && listing_confirms(l, list, m);
     const bool must_poll = list && m && lookup->may_poll && m->other_writer_ms == list->requested_ms;
 
     if ((is_confirmed || must_poll) && lookup_accept(lookup, m)) {

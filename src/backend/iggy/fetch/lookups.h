@@ -1,6 +1,6 @@
 /*
- * Recent metadata for consumers. When a loop reads many topics that get no messages, or only those of this
- * gateway, one listing shows that no other writer has added any (D2-46). On the loop.
+ * Recent metadata for consumers. When the gateway reads many topics that get no messages, or only its own, one
+ * listing shows that no other writer has added any (D2-46). On the loop.
  */
 #ifndef BACKEND_IGGY_FETCH_LOOKUPS_H
 #define BACKEND_IGGY_FETCH_LOOKUPS_H
@@ -27,6 +27,9 @@ struct fresh_lookup {
  * follow.
  */
 bool fresh_look_up(struct bridge_loop *l, struct fresh_lookup *lookup, op_fn *done) MUST_USE;
+
+/* Whether a listing no longer stands for a request for this topic, if it serves so many (D2-96). */
+bool topic_is_due(const struct topic_metadata *m, int32_t quiet_count, int64_t now_ms);
 
 /* Until when the metadata are known to be true, with their counters; monotonic. */
 static inline int64_t metadata_true_ms(const struct topic_metadata *m) {

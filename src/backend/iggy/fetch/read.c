@@ -104,7 +104,7 @@ static void round_on_answer(struct reading *r, const struct read_part *p) {
         return;
 
     r->is_served = true;
-    if (iggy_cluster_nodes_count(r->loop->bridge->settings.cluster) > 1)
+    if (r->nodes_count > 1)
         round_limit_wait(r,
                          loop_now_ms(r->loop->loop) + (r->call->comes_back ? PATIENCE_MS : PATIENCE_LONG_MS));
 }
@@ -209,6 +209,7 @@ static void round_begin(struct reading *r) {
     r->is_served = false;
     r->led_count = 0;
     r->round_us = clock_us();
+    r->nodes_count = iggy_cluster_nodes_count(r->loop->bridge->settings.cluster);
     round_share_bytes(r);
 
     for (struct read_part *p = r->parts; p < r->parts + r->parts_count; p++) {

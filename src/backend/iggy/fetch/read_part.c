@@ -17,6 +17,8 @@
 #define TRIES_MAX         6     /* claims of a part in one round */
 #define START_AFTER_CRASH 65537 /* with Iggy's default offset_reservation_lease */
 
+#define PRIMARY_CHECK_US ((int64_t)20000000) /* in a cluster, counters stand for the primary this long */
+
 /* ---- places ---- */
 
 struct cache_key page_key_of(const struct topic_metadata *m, int32_t partition, int32_t leader_epoch,
@@ -209,6 +211,23 @@ void read_part_leave(struct read_part *p) {
 
 /* ---- claims ---- */
 
+/* In a cluster, the counters are those of one node, whose replica may lag, or which has none. */
+bool read_part_trusts_counters(const struct read_part *p, const struct known_end *known) {
+    const struct topic_metadata *m = p->topic->metadata;
+    const struct reading *r = p->topic->reading;
+    if (!m->lacks_wait || r->call->is_immediate)
+        return false;
+
+    return r->nodes_count == 1 ||
+           (m->facts.replicas_count >= r->nodes_count && r->round_us - known->checked_us < PRIMARY_CHECK_US);
+}
+
+int64_t read_part_counted_us(const struct read_part *p, const struct known_end *known) {
+    const struct topic_metadata *m = p->topic->metadata;
+    const bool shows_end = metadata_end(&m->partitions[p->call->partition]) == known->offset;
+    return shows_end && read_part_trusts_counters(p, known) ? metadata_true_ms(m) * 1000 : 0;
+}
+
 /* A client that comes back waits for a record that is not known yet, so a recent end is enough for it. */
 static bool part_is_at_end(const struct read_part *p, const struct known_end *known) {
     const struct read_topic *t = p->topic;
@@ -217,6 +236,8 @@ static bool part_is_at_end(const struct read_part *p, const struct known_end *kn
 
     if (!metadata_fetches(t->metadata) &&
         metadata_end(&t->metadata->partitions[p->call->partition]) == known->offset)
+        return true;
+    if (read_part_counted_us(p, known) >= (t->began_ms - METADATA_FRESH_MS) * 1000)
         return true;
     return t->reading->call->comes_back && t->reading->round_us - known->checked_us <= PAGE_FRESH_US;
 }

@@ -88,6 +88,24 @@ enum status read_topic_take_lookup(struct read_topic *t) {
     return t->lookup.op.status;
 }
 
+/* Whether recent counters may answer all parts that are due, without a FetchMessages. */
+static bool topic_needs_only_counters(const struct read_topic *t) {
+    if (!t->metadata->lacks_wait)
+        return false;
+
+    for (const struct read_part *p = t->parts; p < t->parts + t->parts_count; p++) {
+        if (!p->is_due)
+            continue;
+        if (p->ask_anyway || !read_part_exists(p))
+            return false;
+
+        const struct known_end known = read_part_end(p);
+        if (p->call->offset != known.offset || !read_part_trusts_counters(p, &known))
+            return false;
+    }
+    return true;
+}
+
 /*
  * Whether metadata of any age will do. With FetchMessages, the server detects outdated ones. A poll that is
  * sent in any case only needs the right topic.
@@ -97,7 +115,7 @@ static bool topic_takes_any_age(const struct read_topic *t) {
     if (!t->metadata)
         return protocol_has_fetch_messages(l->bridge->version);
     if (metadata_fetches(t->metadata))
-        return true;
+        return !topic_needs_only_counters(t);
 
     const struct topic_metadata *latest = t->is_appended ? metadata_cached(l, t->metadata->name, NULL) : NULL;
     return latest && uuid_equal(&latest->facts.id, &t->metadata->facts.id);
@@ -117,7 +135,7 @@ static bool topic_has_old_metadata(const struct read_topic *t) {
 
 static void topic_read_metadata(struct read_topic *t, int64_t newer_than_ms) {
     const struct reading *r = t->reading;
-    const bool is_cluster = iggy_cluster_nodes_count(r->loop->bridge->settings.cluster) > 1;
+    const bool is_cluster = r->nodes_count > 1;
     const int64_t now_ms = loop_now_ms(r->loop->loop);
 
     /* A lookup that borrows a name from the call must end with the round. */

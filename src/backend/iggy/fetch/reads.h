@@ -96,6 +96,7 @@ struct reading {
     int64_t arrived_us;
     int64_t fresh_us;     /* the age of an answer that serves a consumer that continues (D2-45) */
     int32_t leader_epoch; /* of all batches (D4-11) */
+    int32_t nodes_count;  /* of Iggy, when the last round began */
 
     bool in_round;
     int64_t round_us;      /* when the last one began */
@@ -180,6 +181,15 @@ void read_part_fail(struct read_part *p, enum status st);
 
 /* A part that is asking or late gets another claim, for an answer that is asked for from now on. */
 void read_part_ask_again(struct read_part *p);
+
+/*
+ * Whether the counters of its topic can replace a FetchMessages that would find nothing, if they are recent
+ * (D2-97). known: the end of the part, which must exist.
+ */
+bool read_part_trusts_counters(const struct read_part *p, const struct known_end *known);
+
+/* Until when the counters of its topic show that end, if the part trusts them; 0: they do not. */
+int64_t read_part_counted_us(const struct read_part *p, const struct known_end *known);
 
 /* The key of a page_place. m must have the partition. */
 struct cache_key page_key_of(const struct topic_metadata *m, int32_t partition, int32_t leader_epoch,

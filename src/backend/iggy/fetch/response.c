@@ -69,7 +69,8 @@ static int64_t part_known_end(const struct read_part *p, int64_t now_us) {
 
     const struct known_end known = read_part_end(p);
     const int64_t end = p->has_position ? p->least_end : known.offset;
-    return p->call->offset == end && now_us - known.checked_us <= END_FRESH_US ? end : -1;
+    const int64_t checked_us = MAX(known.checked_us, read_part_counted_us(p, &known));
+    return p->call->offset == end && now_us - checked_us <= END_FRESH_US ? end : -1;
 }
 
 static enum status part_check(struct read_part *p, int64_t now_us) {

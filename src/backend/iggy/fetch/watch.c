@@ -3,8 +3,9 @@
  *
  *   at the server  each part listens to a SHARED_WAIT at the known end (0.12.1). Its messages go to the page
  *                  cache. It outlasts the watch, and serves the client's next Fetch, too (D2-42).
- *   by metadata    otherwise all watches of a loop read the metadata at the same moments, 100 ms apart. An
- *                  append through this gateway wakes the watches of its partition, and only their loops (D2-41).
+ *   by metadata    otherwise all watches read the metadata at the same moments, 100 ms apart. An append
+ *                  through this gateway wakes the watches of its partition, and only their loops (D2-41).
+ *                  This also serves the topics for which no wait is left (D2-97).
  *
  *   iggy_watch_op -> topic_listen -> part_on_heard -> watch_on_review -+-> watch_end -> watch_on_finished
  *                 -> watch_check -> watch_on_metadata -----------------+
@@ -22,6 +23,10 @@
 #include "net/loop.h"
 
 #define WAIT_BYTES_MAX ((int64_t)256 * 1024) /* of the answer to a wait */
+
+/* Each wait is repeated after LONG_WAIT_MS. Beyond so many in the gateway, a listing serves quiet topics. */
+#define QUIET_WAITS_MAX 720
+#define QUIET_AFTER_MS  ((int64_t)300000) /* without a new message */
 
 struct watched_part {
     struct link link;            /* in the bucket */
@@ -243,6 +248,20 @@ static bool watch_is_met(struct watch *w) {
 
 static void part_on_heard(struct op *op);
 
+/*
+ * Whether a new wait may begin for a topic, if its partition has this end (D2-98). In a cluster, a topic
+ * without a wait needs as many requests as one with a wait (D2-99).
+ */
+static bool topic_may_wait(const struct read_topic *t, const struct known_end *known) {
+    const struct bridge_loop *l = t->reading->loop;
+    const int64_t grown_ms = MAX(t->metadata->grown_ms, known->risen_us / 1000);
+    const bool is_quiet = grown_ms == 0 || loop_now_ms(l->loop) - grown_ms > QUIET_AFTER_MS;
+    if (is_quiet && l->bridge->waits_count >= QUIET_WAITS_MAX && t->reading->nodes_count == 1)
+        return false;
+
+    return iggy_router_may_wait(l->router);
+}
+
 /* Lets the server wait for the next message of each part. Returns false if that is not possible. */
 static bool topic_listen(struct watch *w, struct read_topic *t) {
     struct reading *r = w->reading;
@@ -258,8 +277,8 @@ static bool topic_listen(struct watch *w, struct read_topic *t) {
         p->claim.place = read_part_place(p, known.offset, &known);
         p->claim.size = (struct page_size){.bytes = WAIT_BYTES_MAX};
         op_init(&p->claim.op, r->loop->loop, part_on_heard);
-        is_possible = page_listen(r->loop->bridge->pages, &p->claim,
-                                  iggy_router_may_wait(r->loop->router) ? &led : NULL);
+        is_possible = page_listen(r->loop->bridge->pages, &p->claim, topic_may_wait(t, &known) ? &led : NULL);
+        t->metadata->lacks_wait = !is_possible;
         if (!is_possible)
             break;
 

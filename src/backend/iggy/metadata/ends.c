@@ -130,6 +130,7 @@ static struct partition_end *partition_lock(struct ends *e, const struct topic_m
         history_begin(p, 0, 0);
     }
 
+    const bool is_first = p->metadata_ms == 0;
     p->key = key;
     p->identity = identity;
     if (m->requested_ms > p->metadata_ms)
@@ -139,6 +140,7 @@ static struct partition_end *partition_lock(struct ends *e, const struct topic_m
     if (m->requested_ms * 1000 >= p->known.lowered_us && counted > p->known.offset) {
         p->known.offset = counted;
         p->known.found_us = m->requested_ms * 1000;
+        p->known.risen_us = is_first ? 0 : p->known.found_us;
         p->lower_us = 0;
     }
     return p;
@@ -211,6 +213,8 @@ static bool partition_take_end(struct partition_end *p, const struct end_report 
     if (is_lower || r->end >= p->known.offset) {
         if (r->end > p->known.offset && r->source != END_WRITE && r->source != END_MAYBE_REPEAT)
             p->known.found_us = r->now_us;
+        if (r->end > p->known.offset)
+            p->known.risen_us = r->now_us;
         p->known.offset = r->end;
         p->known.checked_us = p->known.shown_us = r->now_us;
         p->lower_us = 0;

@@ -60,6 +60,7 @@ struct known_end {
     int64_t shown_us;   /* the same without END_SILENCE */
     int64_t highest;    /* the highest end before any loss, purge or recreation; 0: there was none */
     int64_t found_us;   /* when it has last risen without a write of this gateway; 0: never */
+    int64_t risen_us;   /* when it has last risen, other than by its first counters; 0: never */
     int64_t lowered_us; /* when it has last gone back; 0: never. Answers to earlier requests do not count */
 };
 

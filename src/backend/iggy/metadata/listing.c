@@ -1,5 +1,6 @@
 /*
  *   listing_get -> the last list is recent enough, or feed_wait (feed.h) confirms it: done
+ *               -> followers_serve: another loop reads a list that will do -> listings_on_woken: done
  *               -> run_begin -> run_request: get_topics for each stream and page -> run_on_topics .. -> run_confirm -> run_end
  *
  * Pages are no snapshot. So a topic that the last list has and the new one lacks is looked up alone before it counts as deleted.
@@ -9,6 +10,7 @@
 #include <stdlib.h>
 
 #include "backend/iggy/metadata/feed.h"
+#include "backend/iggy/metadata/shared_listing.h"
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "base/mem.h"
 #include "base/search.h"
@@ -24,6 +26,10 @@ struct listings {
     struct link waiters;  /* listing_lookup */
     struct listing *last; /* a counted reference; NULL: none yet */
     bool last_invalid;    /* last is only good for run_confirm */
+
+    struct listing_member member;
+    struct link followers; /* listing_lookup: the list of any loop will do */
+    struct timer patience; /* with the loop that they follow */
 
     /* The list that is being read. */
     struct listing *next; /* owned; NULL: none */
@@ -64,6 +70,7 @@ static void run_begin(struct listings *ls) {
     struct listing *list = mem_take_zeroed(1, sizeof *list);
     ls->at_leader = waiters_cover(&ls->waiters);
     if (!list) {
+        shared_listing_end(ls->loop->bridge->shared_listing, &ls->member, NULL);
         for (struct waiter *w; (w = waiters_take(&ls->waiters, 0));)
             waiter_end(w, ST_NO_MEMORY);
         return;
@@ -77,6 +84,67 @@ static void run_begin(struct listings *ls) {
     run_next_stream(ls);
 }
 
+static void listings_on_patience(struct timer *timer);
+
+/* Ends the followers for which there is a list. For the others, this loop reads one, or waits for one. */
+static void followers_serve(struct listings *ls) {
+    struct loop *loop = ls->loop->loop;
+    enum listing_step step = LISTING_TAKE;
+    int64_t due_ms = 0;
+    timer_clear(loop_timers(loop), &ls->patience);
+
+    while (step == LISTING_TAKE) {
+        struct listing *seen = ls->member.seen;
+        for (struct waiter *w; seen && (w = waiters_take(&ls->followers, seen->requested_ms));)
+            lookup_end(w, seen, ST_OK);
+        if (list_empty(&ls->followers))
+            return;
+
+        step = shared_listing_next(ls->loop->bridge->shared_listing, &ls->member, !ls->next,
+                                   loop_now_ms(loop), &due_ms);
+    }
+
+    if (ls->next)
+        return;
+    if (step == LISTING_READ || timer_set(loop_timers(loop), &ls->patience, listings_on_patience, due_ms)) {
+        list_move_all(&ls->waiters, &ls->followers);
+        run_begin(ls);
+    }
+}
+
+static void listings_on_patience(struct timer *timer) {
+    followers_serve(container_of(timer, struct listings, patience));
+}
+
+static void listings_on_woken(struct op *op) {
+    struct listings *ls = container_of(op, struct listings, member.woken);
+    shared_listing_woken(ls->loop->bridge->shared_listing, &ls->member);
+    followers_serve(ls);
+}
+
+/*
+ * False: the lookup needs a list of this loop, or that is under way. A loop's time stands still during an
+ * iteration, so it does not show whether another loop has asked after the lookup began.
+ */
+static bool lookup_follow(struct listings *ls, struct waiter *w) {
+    struct listing *seen = ls->member.seen;
+    if (w->at_leader || w->newer_than_ms >= loop_now_ms(w->loop->loop))
+        return false;
+
+    if (seen && waiter_accepts(w, seen->requested_ms)) {
+        lookup_end(w, seen, ST_OK);
+        return true;
+    }
+    if (ls->next && waiter_accepts(w, ls->next->requested_ms))
+        return false;
+
+    const bool is_first = list_empty(&ls->followers);
+    waiter_join(&ls->followers, w);
+    if (is_first)
+        followers_serve(ls);
+    return true;
+}
+
 static void lookup_continue(struct waiter *w) {
     struct listings *ls = w->loop->listings;
     struct listing *last = ls->last_invalid ? NULL : ls->last;
@@ -87,6 +155,8 @@ static void lookup_continue(struct waiter *w) {
         return;
     }
     if (last && uses_feed && !ls->next && feed_wait(last->requested_ms, w, lookup_continue))
+        return;
+    if (!uses_feed && lookup_follow(ls, w))
         return;
     if (ls->next && ls->next_invalid && w->newer_than_ms < ls->next->requested_ms)
         w->newer_than_ms = ls->next->requested_ms;
@@ -124,6 +194,7 @@ static void list_sort(struct listing *list) {
 static void run_end(struct listings *ls, enum status st) {
     struct listing *list = ls->next;
     ls->next = NULL;
+    shared_listing_end(ls->loop->bridge->shared_listing, &ls->member, st ? NULL : list);
     for (struct waiter *w; (w = waiters_take(&ls->waiters, list->requested_ms));)
         lookup_end(w, list, st);
     if (!st && !ls->next_invalid) {
@@ -135,6 +206,7 @@ static void run_end(struct listings *ls, enum status st) {
     }
     if (!list_empty(&ls->waiters))
         run_begin(ls);
+    followers_serve(ls);
 }
 
 /* ---- get_topics ---- */
@@ -294,12 +366,17 @@ enum status listings_new(struct bridge_loop *l, struct listings **out) {
         return ST_NO_MEMORY;
     ls->loop = l;
     list_init(&ls->waiters);
+    list_init(&ls->followers);
+    op_init(&ls->member.woken, l->loop, listings_on_woken);
     *out = ls;
     return ST_OK;
 }
 
 void listings_free(struct listings *ls) {
-    if (ls)
-        listing_unref(ls->last);
+    if (!ls)
+        return;
+
+    listing_unref(ls->last);
+    listing_unref(ls->member.seen);
     mem_free(ls);
 }

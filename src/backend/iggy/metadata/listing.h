@@ -1,4 +1,7 @@
-/* Lists of all topics that Kafka clients can see. One list at a time is read for each loop, and serves all callers. On the loop. */
+/*
+ * Lists of all topics that Kafka clients can see (A-53). A loop reads one list at a time, which serves all its
+ * callers. Consumers also take the lists of other loops (shared_listing.h). On the loop.
+ */
 #ifndef BACKEND_IGGY_LISTING_H
 #define BACKEND_IGGY_LISTING_H
 
@@ -12,9 +15,9 @@ struct listed_topic {
     struct topic_facts facts;
 };
 
-/* Never changes. Counted. */
+/* Never changes. Counted. Any thread. */
 struct listing {
-    int32_t refs;
+    _Atomic int32_t refs;
     int64_t requested_ms; /* monotonic; the data is not older */
     struct arena memory;
     struct listed_topic *topics; /* owned; in name order */
@@ -24,6 +27,10 @@ struct listing {
 /*
  * op.status  ST_OK: listing is a counted reference. ST_DENIED, ST_UNAVAILABLE, ST_TIMED_OUT, ST_LOGIN_REFUSED, ST_REFUSED, ST_NO_MEMORY; then it
  *            is NULL
+ *
+ * with_counts is for callers that compare the list with metadata of their own. Unless newer_than_ms is the
+ * present, they can get the list of another loop. Its requested_ms can be after loop_now_ms, and before the
+ * last listings_invalidate. An error is always that of their own loop.
  */
 struct listing_lookup {
     struct waiter;

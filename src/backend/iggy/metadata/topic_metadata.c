@@ -301,6 +301,8 @@ static struct topic_metadata *metadata_new(const struct topic_request *r,
     if (is_known) {
         metadata_keep_first_ops(m, known);
         m->growth = metadata_growth(m, known);
+        m->grown_ms = facts_have_same_messages(&m->facts, &known->facts) ? known->grown_ms : m->requested_ms;
+        m->lacks_wait = known->lacks_wait;
         m->list_after_ms = known->list_after_ms;
         m->list_pause_ms = known->list_pause_ms;
     }

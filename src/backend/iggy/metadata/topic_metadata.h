@@ -20,8 +20,9 @@ enum topic_growth {
 };
 
 /*
- * Counted. A newer one replaces it in the cache. Only the cached rules change, and what fetch/lookups.c learns
- * from listings: it also raises the counters, and the sizes of partitions are estimates then.
+ * Counted. A newer one replaces it in the cache. Only the cached rules change, lacks_wait, and what
+ * fetch/lookups.c learns from listings: it also raises the counters, and the sizes of partitions are
+ * estimates then.
  */
 struct topic_metadata {
     int32_t refs;
@@ -38,6 +39,8 @@ struct topic_metadata {
     int64_t list_after_ms, list_pause_ms; /* after listings that have not confirmed the counters */
     int64_t other_writer_ms; /* of the listing that has first shown messages of another writer; 0: none */
     int64_t counted_second;  /* in which it was last counted among the quiet topics */
+    int64_t grown_ms;        /* monotonic; when the counters were last found changed; 0: never */
+    bool lacks_wait;         /* its last watch on this loop has got no wait at the server (D2-97) */
     uint32_t partitions_count;
     struct partition_metadata partitions[];
 };

@@ -51,7 +51,10 @@ static void request_end(struct page_request *r) {
     struct bridge_loop *l = r->loop;
     struct link reads;
     bool is_contradicted = false;
-    l->pages->reads_count -= page_request_waits(r) ? 0 : r->parts_count;
+    if (page_request_waits(r))
+        l->bridge->waits_count--;
+    else
+        l->pages->reads_count -= r->parts_count;
     list_init(&reads);
     for (int32_t i = 0; i < r->parts_count; i++) {
         struct request_part *p = &r->parts[i];
@@ -263,7 +266,10 @@ static struct page_request *request_new(const struct request_terms *terms, struc
 
     r->deadline_ms = loop_now_ms(l->loop) + CALL_MS + (page_request_waits(r) ? LONG_WAIT_MS : 0);
     l->pages->requests_count++;
-    l->pages->reads_count += page_request_waits(r) ? 0 : count;
+    if (page_request_waits(r))
+        l->bridge->waits_count++;
+    else
+        l->pages->reads_count += count;
     return r;
 }
 
