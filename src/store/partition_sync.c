@@ -186,6 +186,6 @@ bool partition_close(struct partition *p) {
     pthread_mutex_unlock(&p->write_lock);
 
     if (!atomic_load(&p->is_open))
-        return p->committed_end == 0 || !p->env->has_crashed;
+        return p->committed_end == 0 || !p->env->last_run.may_lack_end;
     return atomic_load(&p->closed) != ST_CORRUPT && atomic_load(&p->unsynced_bytes) == 0;
 }

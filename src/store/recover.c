@@ -66,7 +66,7 @@ static enum status scan_from(struct recovery *r, const struct index_point *point
 
 static bool has_same_cache(const struct recovery *r) {
     const struct log_env *env = r->segment->env;
-    return r->marks.boot == env->boot && !env->cache_is_lost;
+    return r->marks.boot == env->boot && !env->last_run.cache_is_lost;
 }
 
 /*
@@ -379,7 +379,7 @@ enum status partition_recover(struct partition *p) {
         start = p->noted_start < end ? p->noted_start : end;
     atomic_store(&p->start, start);
     check_for_lost_segment(p);
-    p->has_unsynced_removals = p->env->has_crashed && start > 0;
+    p->has_unsynced_removals = p->env->last_run.may_lack_end && start > 0;
 
     clean_marks_cut(&p->clean_marks, p->env->dir_fd, p->folder, p->active ? p->active->base_offset : 0);
     (void)!merge_finish(p); /* after an error the log can be read, and partition_lock_front tries again */

@@ -31,12 +31,13 @@ static enum status note_commit(void *store, const struct store_offset *o) {
 }
 
 bool rewind_all(struct store *s) {
+    const struct last_run *last = &s->env.last_run;
     for (const struct offset_owner *owner = s->offsets->table.owners; owner; owner = owner->hh.next)
         (void)!offset_owner_each(owner, note_commit, s);
 
     /* After an error the partition stays closed, and its next use tries again. */
     bool has_moved = false;
-    int32_t count = s->has_list && !s->env.has_crashed ? OPENED_AT_START_MAX : 0;
+    int32_t count = last->list.holds && !last->may_lack_end ? OPENED_AT_START_MAX : 0;
     for (const struct topic *t = s->registry.by_number; t; t = t->by_number.next)
         for (int32_t i = 0; i < t->partitions_count; i++)
             if (t->partitions[i]->committed_end > 0) {
@@ -45,7 +46,7 @@ bool rewind_all(struct store *s) {
                     (void)!partition_ensure_open(t->partitions[i]);
                 has_moved |= atomic_load(&t->partitions[i]->rewound_count) > 0;
             }
-    if (s->env.has_crashed)
+    if (last->may_lack_end)
         s->stale_commits_until_ms = clock_ms() + STALE_COMMITS_MS;
     return has_moved;
 }

@@ -10,6 +10,7 @@
 #include "store/core/reserve.h"
 #include "store/file_kinds.h"
 #include "store/index.h"
+#include "store/last_run.h"
 #include "store/store.h"
 
 #define SEALED_IDLE_MAX 64 /* with indexes of 32 MiB at 1 GiB a segment */
@@ -31,9 +32,8 @@ struct log_env {
     struct store_settings settings; /* data_dir is owned by the store; now_wall_ms is set */
     int dir_fd;                     /* of the data folder */
     uint64_t boot;                  /* identifies the boot of the machine */
-    bool cache_is_lost; /* since the last run, although the boot may be the same; constant after the start */
-    bool has_crashed;   /* the last run has not stopped in order; constant after the start */
-    int32_t epoch;      /* store_leader_epoch */
+    struct last_run last_run;
+    int32_t epoch;                /* store_leader_epoch */
     struct counter retired_bytes; /* store_retired_bytes */
     struct counter failed_reads;  /* store_failed_reads */
     struct reserve reserve;

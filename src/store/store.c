@@ -114,8 +114,6 @@ enum status end_run(struct store *s, enum run_state state) {
 }
 
 static enum status begin_run(struct store *s) {
-    s->follows_crash = s->run.state == RUN_CRASHED;
-    s->env.has_crashed = s->follows_crash || s->run.state == RUN_BACKUP;
     s->env.epoch = run_file_next_epoch(s->run, s->env.settings.now_wall_ms());
 
     enum status st = s->run.state == RUN_NONE ? file_sync_parents(s->env.dir_fd) : ST_OK;
@@ -248,8 +246,8 @@ static enum status open_parts(struct store *s, struct store_error *error) {
     if (st)
         return refuse_folder(s, error, st, "the catalog can't be read");
     char reason[OFFSETS_REASON_BYTES];
-    st = offsets_open(&s->env.reserve, s->accepts_loss ? 0 : s->listed_offsets_bytes, partitions_of, s,
-                      &s->offsets, reason);
+    st = offsets_open(&s->env.reserve, s->accepts_loss ? 0 : s->env.last_run.list.offsets_bytes,
+                      partitions_of, s, &s->offsets, reason);
     if (st)
         return store_refuse(error, st, "%s: %s", s->data_dir, reason);
 
@@ -331,7 +329,7 @@ enum status store_open(const struct store_settings *settings, struct store **out
 /* Whether a power cut would leave the segments of a closed partition as they are. */
 static bool has_durable_files(const struct store *s, struct partition *p) {
     if (!partition_is_open(p))
-        return s->has_list || file_find(s->env.dir_fd, p->folder) == ST_NOT_FOUND;
+        return s->env.last_run.list.holds || file_find(s->env.dir_fd, p->folder) == ST_NOT_FOUND;
 
     return !p->merge_unfinished && partition_sync_removals(p);
 }
@@ -371,7 +369,7 @@ void store_close(struct store *s) {
 }
 
 bool store_follows_crash(const struct store *s) {
-    return s->follows_crash;
+    return s->env.last_run.has_crashed;
 }
 
 int32_t store_leftovers_removed(const struct store *s) {
@@ -399,7 +397,7 @@ bool store_has_room(struct store *s, int64_t bytes) {
 void store_upkeep(struct store *s) {
     reserve_fill(&s->env.reserve);
     offsets_note_synced(s->offsets);
-    store_members_keep_cached(s);
+    boot_file_keep_cached(s->env.dir_fd);
 }
 
 int64_t store_failed_reads(const struct store *s) {

@@ -22,7 +22,8 @@ struct start_findings {
     bool is_wal_stale;
     bool is_restored;   /* clients may know later leader epochs than the directory does */
     bool is_incomplete; /* and the operator has accepted that */
-    bool keeps_list;    /* the list has no file of the catalog, so it holds until the run begins */
+    bool has_gone_back; /* the catalog may lack changes */
+    struct last_list list;
 };
 
 static enum status check_list(struct store *s, const struct catalog_snapshot *catalog,
@@ -37,7 +38,7 @@ static enum status check_list(struct store *s, const struct catalog_snapshot *ca
 
     for (int32_t i = 0; !st && i < list.count; i++) {
         found->is_incomplete |= list.files[i].fault != LISTED_OK;
-        s->has_gone_back |= list.files[i].fault == LISTED_EXTRA;
+        found->has_gone_back |= list.files[i].fault == LISTED_EXTRA;
         if (found->is_incomplete && !s->accepts_loss)
             st = store_refuse(
                 error, ST_CORRUPT,
@@ -49,9 +50,11 @@ static enum status check_list(struct store *s, const struct catalog_snapshot *ca
     }
 
     const struct listed_file *offsets = backup_list_find(&list, OFFSETS_FILE);
-    s->listed_offsets_bytes = offsets ? offsets->size_bytes : 0;
+    found->list.offsets_bytes = offsets ? offsets->size_bytes : 0;
     found->is_restored |= list.is_of_backup;
-    found->keeps_list = list.is_present && !found->is_incomplete && !backup_list_find(&list, CATALOG_FILE);
+
+    /* A list without a file of the catalog holds until the run begins. */
+    found->list.holds = list.is_present && !found->is_incomplete && !backup_list_find(&list, CATALOG_FILE);
     backup_list_release(&list);
     return st;
 }
@@ -62,7 +65,7 @@ static enum status check_files(struct store *s, struct catalog_opening *how, str
     struct catalog_snapshot catalog;
     enum status st = catalog_snapshot_take(s->env.dir_fd, false, &catalog);
     if (st == ST_CORRUPT && !catalog.is_new && how->accepts_loss) {
-        s->has_gone_back = true;
+        found->has_gone_back = true;
         catalog_snapshot_release(&catalog);
         st = catalog_snapshot_take(s->env.dir_fd, true, &catalog);
     }
@@ -70,7 +73,7 @@ static enum status check_files(struct store *s, struct catalog_opening *how, str
     how->is_new = catalog.is_new;
     how->is_synced = catalog.is_synced;
     found->is_wal_stale = catalog.is_wal_stale;
-    s->has_gone_back |= catalog.has_gone_back;
+    found->has_gone_back |= catalog.has_gone_back;
     found->is_restored = s->run.state == RUN_NONE && file_exists(s->env.dir_fd, CATALOG_COPY_FILE);
 
     if (catalog.is_new)
@@ -97,7 +100,7 @@ static enum status pause_retention(struct store *s) {
 static enum status prepare_folder(struct store *s, const struct start_findings *found,
                                   struct store_error *error) {
     const int dir_fd = s->env.dir_fd;
-    enum status st = s->has_gone_back ? pause_retention(s) : ST_OK;
+    enum status st = found->has_gone_back ? pause_retention(s) : ST_OK;
     if (st)
         return refuse_folder(s, error, st, "can't create " STORE_PAUSE_FILE);
     store_check_pause(s);
@@ -108,6 +111,7 @@ static enum status prepare_folder(struct store *s, const struct start_findings *
     if (st)
         return refuse_folder(s, error, st, "can't write its epoch file");
 
+    s->env.last_run = last_run_find(dir_fd, s->run.state, s->env.boot, found->list);
     st = store_members_open(s);
     if (st)
         return refuse_folder(s, error, st, "can't remove members.boot");
@@ -120,9 +124,8 @@ static enum status prepare_folder(struct store *s, const struct start_findings *
         return refuse_folder(s, error, st, "can't remove an outdated " CATALOG_WAL_FILE);
 
     /* In this order, because the checksum without the list counts as an incomplete copy. */
-    s->has_list = found->keeps_list;
     st = file_remove(dir_fd, CATALOG_SUM_FILE);
-    if (!st && !s->has_list)
+    if (!st && !found->list.holds)
         st = file_remove(dir_fd, BACKUP_LIST_FILE);
     return st ? refuse_folder(s, error, st, "can't remove " CATALOG_SUM_FILE " and " BACKUP_LIST_FILE)
               : ST_OK;

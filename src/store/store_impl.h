@@ -33,11 +33,7 @@ struct store {
     struct change_list changes;
     _Atomic int64_t parts_count; /* topic_parts of all topics; changed under catalog_lock */
     int32_t leftovers_removed;
-    bool follows_crash;           /* store_follows_crash */
     bool accepts_loss;            /* the start has found the file accept-loss */
-    bool has_gone_back;           /* the start has found a catalog that may lack changes */
-    bool has_list;                /* the start has found all files that the last stop has listed */
-    int64_t listed_offsets_bytes; /* the size of offsets.log in a list; 0: none */
     _Atomic bool is_paused;       /* store_is_paused */
     int64_t copied_changes_count; /* of the catalog's copy; 0: not checked in this run */
     struct run_file run;
@@ -50,14 +46,11 @@ struct store {
 };
 
 /*
- * store_members.c, during the start. store_members_open decides by the end of the last run whether the stored
- * members are valid, so s->run must be as it was found. store_members_drop makes them invalid, durably.
+ * store_members.c, during the start. store_members_open decides by env.last_run whether the stored members are
+ * valid. store_members_drop makes them invalid, durably.
  */
 enum status store_members_open(struct store *s) MUST_USE;
 enum status store_members_drop(struct store *s) MUST_USE;
-
-/* Read members.boot, so that the page cache keeps it. Blocks. */
-void store_members_keep_cached(const struct store *s);
 
 /* store_catalog.c, with the folder locked: check and open the catalog. Statuses as store_open. */
 enum status store_catalog_open(struct store *s, struct store_error *error) MUST_USE;
