@@ -2,6 +2,7 @@
  * Fills and writes the blocks of the journal. An entry begins where the durable bytes of its segment end, so
  * it also has earlier appends that needed no sync. Without them the log would have a gap after a power cut.
  */
+#include "base/clock.h"
 #include "store/batch_header.h"
 #include "store/core/file.h"
 #include "store/journal.h"
@@ -59,9 +60,11 @@ bool store_journal_takes(struct store *s, struct partition *p) {
     const bool is_suitable = find_range(p, &range) != NULL;
     pthread_mutex_unlock(&p->lock);
 
-    if (is_suitable && !atomic_load(&j->is_wanted))
+    if (is_suitable && !atomic_load(&j->is_wanted)) {
         atomic_store(&j->is_wanted, true);
-    return is_suitable && atomic_load(&j->files[atomic_load(&j->current)].state) == JOURNAL_READY;
+        atomic_store(&j->has_news, true);
+    }
+    return is_suitable && atomic_load(&j->usable_count) > 0;
 }
 
 int64_t partition_undurable_bytes(struct partition *p) {
@@ -115,27 +118,49 @@ static enum status read_range(const struct partition *p, struct segment *s, cons
 
 /* ---- blocks ---- */
 
-void journal_close_current(struct journal *j) {
-    const int current = atomic_load(&j->current);
-    assert(atomic_load(&j->files[current].state) == JOURNAL_READY);
+/* Always the first READY file, so the others become idle when the load falls. */
+static void claim_current(struct journal *j) {
+    for (int i = 0; !j->current && i < JOURNAL_FILES_MAX; i++) {
+        int expected = JOURNAL_READY;
+        if (atomic_compare_exchange_strong(&j->files[i].state, &expected, JOURNAL_CURRENT)) {
+            j->current = &j->files[i];
+            atomic_store(&j->has_news, true);
+        }
+    }
+}
 
-    atomic_store(&j->current, (current + 1) % JOURNAL_FILES);
-    atomic_store(&j->files[current].state, JOURNAL_CLOSED);
+void journal_close_current(struct journal *j) {
+    struct journal_file *file = j->current;
+    assert(atomic_load(&file->state) == JOURNAL_CURRENT && file->used_bytes > 0);
+    j->current = NULL;
+    claim_current(j);
+
+    atomic_store(&file->used_ms, clock_ms());
+    atomic_store(&file->state, JOURNAL_CLOSED);
+    atomic_fetch_sub(&j->usable_count, 1);
+    atomic_store(&j->has_news, true);
 }
 
 void store_journal_begin(struct store *s) {
     struct journal *j = &s->journal;
     pthread_mutex_lock(&j->write_lock);
     assert(j->segments_count == 0);
+    claim_current(j);
 
-    const struct journal_file *file = &j->files[atomic_load(&j->current)];
-    const int32_t room = atomic_load(&file->state) == JOURNAL_READY ? file->size_bytes - file->used_bytes : 0;
+    const int32_t room = j->current ? j->current->size_bytes - j->current->used_bytes : 0;
     assert(room == 0 || room >= ROOM_BYTES_MIN);
     j->block_room = room < JOURNAL_BLOCK_BYTES_MAX ? room : JOURNAL_BLOCK_BYTES_MAX;
     j->block_used = JOURNAL_BLOCK_HEADER_BYTES;
 }
 
-static enum status add_entry(struct journal *j, const struct partition *p, struct segment *segment,
+static void count_partition(struct journal *j, struct partition *p) {
+    const uint32_t round = atomic_load(&j->round);
+    if (p->journal_round != round)
+        atomic_fetch_add(&j->partitions_count, 1);
+    p->journal_round = round;
+}
+
+static enum status add_entry(struct journal *j, struct partition *p, struct segment *segment,
                              const struct journal_range *range) {
     const int32_t used = j->block_used + JOURNAL_ENTRY_HEADER_BYTES + range->bytes;
     if (used > j->block_room || j->segments_count == JOURNAL_ENTRIES_MAX)
@@ -146,6 +171,7 @@ static enum status add_entry(struct journal *j, const struct partition *p, struc
     if (st)
         return st;
 
+    count_partition(j, p);
     journal_entry_write(entry, range);
     j->block_used = used;
     j->segments[j->segments_count++] =
@@ -179,12 +205,13 @@ static enum status write_block(struct journal *j, struct journal_file *file) {
     journal_block_finish(j->block, j->block_used, file->seed, file->used_bytes);
     enum status st = journal_file_write(file, j->block, bytes, file->used_bytes);
     file->used_bytes += bytes;
+    file->entries_count += j->segments_count;
     return st ? st : file_sync(file->fd);
 }
 
 enum status store_journal_commit(struct store *s) {
     struct journal *j = &s->journal;
-    struct journal_file *file = &j->files[atomic_load(&j->current)];
+    struct journal_file *file = j->current;
     const bool has_entries = j->segments_count > 0;
     const enum status st = has_entries ? write_block(j, file) : ST_OK;
 

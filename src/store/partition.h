@@ -76,6 +76,7 @@ struct partition {
     _Atomic bool folder_new;     /* names in the folder are not synced yet */
     bool parents_new;            /* nor are the names of the folder and of those above it */
     bool is_reserved;            /* by partition_reserve; only the one writer uses this */
+    uint32_t journal_round;      /* the last in which it has got an entry; under the journal's write_lock */
     _Alignas(16) uint8_t user[]; /* the caller's, env->settings.user_bytes */
 };
 

@@ -51,6 +51,9 @@ struct store_settings {
      * is_rebuilt: the file is derived from the log, so no call fails. Any thread; it must not call the store.
      */
     void (*on_read_failure)(const char *path, const char *cause, bool is_rebuilt);
+
+    /* Optional, and as the last one: the journal needs a further file, and has not got it. Once until it grows. */
+    void (*on_journal_stunted)(const char *data_dir, const char *cause);
 };
 
 /* Why a store did not open: one sentence with the path and the cause. A long path loses its middle. */

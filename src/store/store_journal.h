@@ -29,15 +29,28 @@ enum status store_journal_add(struct store *s, struct partition *p) MUST_USE;
 /* Bring the block to stable storage. After an error (file_status), none of its partitions is durable. */
 enum status store_journal_commit(struct store *s) MUST_USE;
 
-/* Whether store_journal_checkpoint has work. After an error, it has none for a while. Allowed on a loop. */
+/* Whether store_journal_checkpoint may have work. After an error, it has none for a while. Allowed on a loop. */
 bool store_journal_is_due(struct store *s);
 
 /*
- * Sync the partitions whose records are in a full file, or in a file of an earlier run. Then recycle or
- * delete that file, and create the missing ones. Runs beside the other calls.
+ * Add the files that the journal needs, and delete those that it does not need. If a checkpoint is due, sync the
+ * partitions whose records are in full files, or in files of an earlier run, and recycle or delete those files.
+ * Runs beside the other calls.
  * After an error (file_status, partition_open, partition_sync) the files stay, and no record is lost.
  */
 enum status store_journal_checkpoint(struct store *s) MUST_USE;
+
+/* Whether a running checkpoint has many partitions left. Allowed on a loop. */
+bool store_journal_wants_help(struct store *s);
+
+/* Sync partitions for a running checkpoint, until none is left. The checkpoint returns any error. Any thread. */
+void store_journal_help(struct store *s);
+
+/* Call this about once a minute, so that an idle journal shrinks. May make it due. Allowed on a loop. */
+void store_journal_review(struct store *s);
+
+/* A write has found no space: the journal shrinks to two files for a while. Otherwise as store_journal_review. */
+void store_journal_make_room(struct store *s);
 
 /* The appended bytes that are neither synced nor in the journal. Allowed on a loop. */
 int64_t partition_undurable_bytes(struct partition *p);

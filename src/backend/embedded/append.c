@@ -25,6 +25,7 @@
 #include "backend/embedded/convert.h"
 #include "base/clock.h"
 #include "net/loop.h"
+#include "store/store_journal.h"
 
 #define ROUND_BATCHES_MAX 256
 #define ROUND_BYTES_MAX   ((int64_t)8 << 20)
@@ -296,8 +297,11 @@ static int32_t write_some(struct partition_writer *w, struct append_item **items
         watchers_wake(w, false);
     if (!st && w->rules.compacts)
         cleaner_wake(&w->backend->cleaner, w->write_topic, w->partition);
-    if (st == ST_NO_SPACE)
+    if (st == ST_NO_SPACE) {
         atomic_store(&w->backend->disk_was_full, true);
+        store_journal_make_room(w->backend->store);
+        journal_jobs_check(w->backend);
+    }
     items_written(w, items, checked, st);
     writer_write_back(w);
     return checked;

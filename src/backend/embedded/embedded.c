@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "net/loop.h"
 #include "net/loop_call.h"
+#include "store/store_journal.h"
 #include "store/store_offsets.h"
 
 #define CLUSTER_ID_KEY "cluster.id"
@@ -160,6 +161,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
         .on_converted = report_conversion,
         .on_restore_ended = report_restore,
         .on_read_failure = report_read_failure,
+        .on_journal_stunted = report_journal_stunted,
     };
     st = store_open(&store, &b->store, error);
     if (st)
@@ -272,6 +274,7 @@ static void upkeep_run(struct embedded *b) {
     report_pause(b);
 
     shared_pages_trim(&b->pages);
+    store_journal_review(b->store);
     journal_jobs_check(b);
     each_partition(b, partition_upkeep, NULL);
     store_upkeep(b->store);

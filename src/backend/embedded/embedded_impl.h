@@ -51,7 +51,16 @@ struct offset_changes {
     _Atomic int64_t reset_wall_ms;   /* of the last offset_ages_reset; INT64_MIN: none */
 };
 
-/* The partitions that wait for the journal, and its two jobs (sync.c). */
+#define CHECKPOINT_HELPERS 3 /* more syncs at a time would delay the journal's on a disk with a quota */
+
+/* A job that takes a part of a checkpoint's syncs. */
+struct checkpoint_helper {
+    struct work work;
+    struct store *store;
+    _Atomic bool is_busy; /* queued or running */
+};
+
+/* The partitions that wait for the journal, and its jobs (sync.c). */
 struct journal_jobs {
     pthread_mutex_t lock;   /* for the next three; never held over I/O */
     struct loop *submitter; /* runs submit_op at the end of its iteration; NULL: none */
@@ -62,6 +71,7 @@ struct journal_jobs {
     struct gathering gathering;
     _Atomic bool is_checkpointing; /* the same for the other job */
     enum status checkpoint_status; /* of the last one; only that job uses this */
+    struct checkpoint_helper helpers[CHECKPOINT_HELPERS];
 };
 
 /* Settings of consumer groups (group_settings.c). */
@@ -232,7 +242,7 @@ void writer_sync(struct embedded *b, struct topic *t, struct partition *p);
 void journal_jobs_init(struct journal_jobs *jobs);    /* on zeroed memory */
 void journal_jobs_release(struct journal_jobs *jobs); /* while no job runs */
 
-/* Submit a checkpoint of the journal if one is due. Any thread. */
+/* Submit a checkpoint of the journal if one is due, and helpers for a long one. Any thread. */
 void journal_jobs_check(struct embedded *b);
 
 /* ---- watch.c ---- */
@@ -286,6 +296,9 @@ void report_blocked_retention(const struct topic *t, struct partition *p, int64_
 
 /* store_settings.on_read_failure. At most one line a second of each kind. */
 void report_read_failure(const char *path, const char *cause, bool is_rebuilt);
+
+/* store_settings.on_journal_stunted. */
+void report_journal_stunted(const char *data_dir, const char *cause);
 
 /* Count a call that returned ST_CORRUPT, and log the place of the damage, at most once a minute for each partition. */
 void report_damage(struct embedded *b, const struct topic *t, struct partition *p);

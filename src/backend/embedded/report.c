@@ -58,6 +58,11 @@ void report_read_failure(const char *path, const char *cause, bool is_rebuilt) {
                          LTEXT("cause", cause));
 }
 
+void report_journal_stunted(const char *data_dir, const char *cause) {
+    log_line_limited(LOG_WARN, "store", "the journal can't grow; acks=all to many partitions may be slower",
+                     LTEXT("folder", data_dir), LTEXT("cause", cause));
+}
+
 void report_offsets(const struct embedded *b, enum status st) {
     if (st != ST_IO && st != ST_NO_SPACE && st != ST_READ_ONLY)
         return;

@@ -308,7 +308,21 @@ static void checkpoint_run(struct work *work) {
     journal_jobs_check(b);
 }
 
+static void helper_run(struct work *work) {
+    struct checkpoint_helper *helper = container_of(work, struct checkpoint_helper, work);
+    store_journal_help(helper->store);
+    atomic_store(&helper->is_busy, false);
+}
+
 void journal_jobs_check(struct embedded *b) {
     if (store_journal_is_due(b->store) && !atomic_exchange(&b->journal.is_checkpointing, true))
         work_submit(WORK_JOURNAL, &b->journal.checkpoint_work, checkpoint_run);
+
+    for (int i = 0; i < CHECKPOINT_HELPERS && store_journal_wants_help(b->store); i++) {
+        struct checkpoint_helper *helper = &b->journal.helpers[i];
+        if (atomic_exchange(&helper->is_busy, true))
+            continue;
+        helper->store = b->store;
+        work_submit(WORK_SYNCS, &helper->work, helper_run);
+    }
 }

@@ -21,7 +21,7 @@ def test_acks_all_does_not_wait_behind_syncs_of_upkeep(start, tmp_path):
     def store_everywhere():
         for partition in range(PARTITIONS):
             server.store("t", one(b"x"), partition)
-        return len(server.journals()) == 2
+        return len(server.journals()) >= 2
 
     wait_until(store_everywhere, "there is no journal", PATIENCE_S, pause=0.005)
     store_everywhere()
