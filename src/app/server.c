@@ -16,6 +16,7 @@
 
 #include "access/own_user_watch.h"
 #include "app/certificates.h"
+#include "app/file_shares.h"
 #include "app/listen_tls.h"
 #include "app/monitor.h"
 #include "app/notify.h"
@@ -34,15 +35,10 @@
 #include "net/work.h"
 #include "oauth/oauth.h"
 
-#define FILE_NUMBERS_MAX  65536 /* they take 8 bytes each */
-#define OTHER_FILES_COUNT 256   /* sealed segments, the catalog, the loops of OTHER_THREADS_MAX threads */
-#define OTHER_THREADS_MAX 8
-#define LOOP_FILES_COUNT  5     /* of each further thread */
-#define STORE_FILES_MAX   10000 /* open files of partitions; more would not be faster */
-#define CONNECTIONS_MIN   64    /* of each listener, under any limit on open files */
-#define ARENAS_MAX        4
-#define ADDRESS_BYTES     512
-#define READY_FIELDS_MAX  13 /* of a line of log_ready, with its note */
+#define FILE_NUMBERS_MAX 65536 /* they take 8 bytes each */
+#define ARENAS_MAX       4
+#define ADDRESS_BYTES    512
+#define READY_FIELDS_MAX 13 /* of a line of log_ready, with its note */
 
 /* ---- the process ---- */
 
@@ -50,38 +46,33 @@ static int64_t at_least(int64_t value, int64_t least) {
     return value > least ? value : least;
 }
 
-/*
- * Raises the limit on open files, and divides what the event loops leave: a quarter for partitions; of the rest
- * a quarter for Iggy clients, and equal parts for the Kafka listeners. So a flood of connections can stop
- * neither the log nor another listener.
- */
-static void share_open_files(struct parts *p) {
-    const struct config *c = p->config;
+/* Returns the new limit. INT32_MAX: there is none, or it is not known. */
+static int32_t raise_open_files(void) {
     struct rlimit limit;
-    p->connections_max = p->iggy_connections_max = c->max_connections;
-    p->store_files_max = STORE_FILES_MAX;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-        return;
+        return INT32_MAX;
+
     limit.rlim_cur = limit.rlim_max;
     (void)setrlimit(RLIMIT_NOFILE, &limit);
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur > INT32_MAX)
+    return getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur > INT32_MAX ? INT32_MAX
+                                                                               : (int32_t)limit.rlim_cur;
+}
+
+static void share_open_files(struct parts *p) {
+    const struct config *c = p->config;
+    const int32_t files_max = raise_open_files();
+    const struct file_shares shares =
+        file_shares_of(files_max, c->threads, c->kafka_count, c->max_connections);
+    p->store_files_max = shares.partitions;
+    p->connections_max = shares.kafka_connections;
+    p->iggy_connections_max = shares.iggy_connections;
+    if (p->connections_max >= c->max_connections)
         return;
 
-    const int64_t loop_files = at_least(c->threads - OTHER_THREADS_MAX, 0) * LOOP_FILES_COUNT;
-    const int64_t files = at_least((int64_t)limit.rlim_cur - loop_files, 0);
-    if (files / 4 < STORE_FILES_MAX)
-        p->store_files_max = (int32_t)(files / 4);
-    int64_t sockets = files - p->store_files_max - OTHER_FILES_COUNT;
-    if (sockets / 4 < c->max_connections)
-        p->iggy_connections_max = at_least(sockets / 4, CONNECTIONS_MIN);
-    int64_t allowed = sockets / 4 * 3 / c->kafka_count;
-    if (allowed >= c->max_connections)
-        return;
-    p->connections_max = at_least(allowed, CONNECTIONS_MIN);
     log_line(c->sources[CONFIG_MAX_CONNECTIONS] == FROM_DEFAULT ? LOG_INFO : LOG_WARN, "app",
              "the limit on open files allows fewer connections than IGGY_KAFKA_MAX_CONNECTIONS",
              LINT("max_connections", c->max_connections), LINT("allowed", p->connections_max),
-             LINT("open_files_max", (int64_t)limit.rlim_cur));
+             LINT("open_files_max", files_max));
 }
 
 /* Requests and responses of megabytes are frequent: reuse their memory instead of mapping it each time. */

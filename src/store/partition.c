@@ -90,6 +90,8 @@ void partition_delete(struct partition *p) {
     pthread_mutex_lock(&p->front_lock);
     pthread_mutex_lock(&p->write_lock);
     drop_segments(p);
+    atomic_fetch_sub(&p->env->written_count, p->was_written);
+    p->was_written = false;
     pthread_mutex_unlock(&p->write_lock);
     pthread_mutex_unlock(&p->front_lock);
     pthread_mutex_unlock(&p->open_lock);
@@ -506,6 +508,16 @@ static enum status begin_epoch(struct partition *p) {
     return st == ST_NOT_FOUND ? ST_IO : st;
 }
 
+/* Beyond files_max, a segment may be closed between two appends, and its unsynced bytes are written twice. */
+static void count_as_written(struct partition *p) {
+    struct log_env *env = p->env;
+    p->was_written = true;
+
+    const bool exceeds = atomic_fetch_add(&env->written_count, 1) >= env->settings.files_max;
+    if (exceeds && !atomic_exchange(&env->has_exceeded_files, true) && env->settings.on_files_exceeded)
+        env->settings.on_files_exceeded(env->settings.files_max);
+}
+
 static enum status append_locked(struct partition *p, const struct store_batch *batches, int32_t count) {
     int64_t bytes = 0, records = 0;
     enum status st = check_not_closed(p);
@@ -525,6 +537,9 @@ static enum status append_locked(struct partition *p, const struct store_batch *
         return st;
     st = append_to_active(p, batches, count, bytes);
     segment_done(p->active);
+
+    if (!st && !p->was_written)
+        count_as_written(p);
     return st;
 }
 

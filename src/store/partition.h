@@ -75,6 +75,7 @@ struct partition {
     int64_t writeback_position;  /* the kernel has started to write up to here */
     _Atomic bool folder_new;     /* names in the folder are not synced yet */
     bool parents_new;            /* nor are the names of the folder and of those above it */
+    bool was_written;            /* it counts in env->written_count */
     bool is_reserved;            /* by partition_reserve; only the one writer uses this */
     uint32_t journal_round;      /* the last in which it has got an entry; under the journal's write_lock */
     _Alignas(16) uint8_t user[]; /* the caller's, env->settings.user_bytes */

@@ -33,9 +33,11 @@ struct log_env {
     int dir_fd;                     /* of the data folder */
     uint64_t boot;                  /* identifies the boot of the machine */
     struct last_run last_run;
-    int32_t epoch;                /* store_leader_epoch */
-    struct counter retired_bytes; /* store_retired_bytes */
-    struct counter failed_reads;  /* store_failed_reads */
+    int32_t epoch;                   /* store_leader_epoch */
+    struct counter retired_bytes;    /* store_retired_bytes */
+    struct counter failed_reads;     /* store_failed_reads */
+    _Atomic int32_t written_count;   /* partitions that exist, and have got an append in this run */
+    _Atomic bool has_exceeded_files; /* that was once above files_max */
     struct reserve reserve;
     _Atomic bool is_deletion_in_doubt; /* no record is appended: see store_catalog_failed */
     pthread_mutex_t idle_lock; /* for the next line and some members of segments; never held over I/O */

@@ -300,6 +300,9 @@ void report_read_failure(const char *path, const char *cause, bool is_rebuilt);
 /* store_settings.on_journal_stunted. */
 void report_journal_stunted(const char *data_dir, const char *cause);
 
+/* store_settings.on_files_exceeded. */
+void report_files_exceeded(int32_t files_max);
+
 /* Count a call that returned ST_CORRUPT, and log the place of the damage, at most once a minute for each partition. */
 void report_damage(struct embedded *b, const struct topic *t, struct partition *p);
 

@@ -63,6 +63,11 @@ void report_journal_stunted(const char *data_dir, const char *cause) {
                      LTEXT("folder", data_dir), LTEXT("cause", cause));
 }
 
+void report_files_exceeded(int32_t files_max) {
+    log_line(LOG_WARN, "store", "more partitions are written than the limit on open files keeps open",
+             LINT("allowed", files_max));
+}
+
 void report_offsets(const struct embedded *b, enum status st) {
     if (st != ST_IO && st != ST_NO_SPACE && st != ST_READ_ONLY)
         return;

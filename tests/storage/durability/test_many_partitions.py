@@ -17,6 +17,7 @@ from tests.storage.errors.steered import STORAGE_ERROR, SteeredServer
 from tests.storage.power.test_power_cuts import Machine, OnlyWhatWasSynced
 from tests.storage.repair.directories import flip, repair
 from tests.support import effort, releases
+from tests.support.asks import write
 from tests.support.kwire import batch, pparts, produce
 from tests.support.server import Server
 from tests.support.wait import wait_until
@@ -147,6 +148,23 @@ def test_a_journal_without_space_to_grow_says_so_once_and_fails_no_write(preload
         (line,) = server.complaints()
         assert "the journal can't grow" in line and "too little free space" in line
         check_whole(server, load.acknowledged)
+
+
+def test_more_written_partitions_than_open_files_cause_one_warning(tmp_path):
+    text = "more partitions are written than the limit on open files keeps open"
+    with Server(str(tmp_path), FSYNC="never").start(["prlimit", f"--nofile={4 * PARTITIONS}"]) as server:
+        Load(server)
+        conn = connect(server)
+        assert conn.rq("DeleteTopics", 3, {"names": ["t"], "timeout": 120_000})["topics"][0]["err"] == 0
+        load = Load(server)
+        assert not server.lines(text)
+
+        create(server.bootstrap, "more", 3)
+        for partition in range(3):
+            write(conn, "more", [b"x"], partition)
+        assert f"allowed={PARTITIONS}" in server.wait_for_line(text)
+        check_whole(server, load.acknowledged)
+        assert len(server.lines(text)) == 1
 
 
 # ---- after a crash ----
