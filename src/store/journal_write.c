@@ -13,6 +13,9 @@
 #define RANGE_BYTES_MAX ((int32_t)256 << 10)
 #define ROOM_BYTES_MIN  (JOURNAL_BLOCK_HEADER_BYTES + JOURNAL_ENTRY_HEADER_BYTES + RANGE_BYTES_MAX)
 
+/* Beyond so many written partitions, the syncs that replace a missing journal would delay its own creation. */
+#define WRITTEN_COUNT_MANY 128
+
 /* ---- partitions ---- */
 
 /* With the partition's lock. NULL: the partition has no segment. */
@@ -60,7 +63,8 @@ bool store_journal_takes(struct store *s, struct partition *p) {
     const bool is_suitable = find_range(p, &range) != NULL;
     pthread_mutex_unlock(&p->lock);
 
-    if (is_suitable && !atomic_load(&j->is_wanted)) {
+    if (!atomic_load(&j->is_wanted) &&
+        (is_suitable || atomic_load(&s->env.written_count) > WRITTEN_COUNT_MANY)) {
         atomic_store(&j->is_wanted, true);
         atomic_store(&j->has_news, true);
     }

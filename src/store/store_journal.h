@@ -12,8 +12,8 @@
 #include "store/store.h"
 
 /*
- * Whether store_journal_add would take the partition now. The first partition that is suitable makes
- * store_journal_is_due, because the files are created only when they are needed. Allowed on a loop.
+ * Whether store_journal_add would take the partition now. The files are created only when they are needed: the
+ * first partition that is suitable makes store_journal_is_due, or any if many are written. Allowed on a loop.
  */
 bool store_journal_takes(struct store *s, struct partition *p);
 

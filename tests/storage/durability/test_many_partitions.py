@@ -98,6 +98,14 @@ def test_checkpoints_need_one_sync_for_64_kib_from_the_start(preload, tmp_path):
         assert max(path.stat().st_size for path in journals(server)) <= 32 * MIB  # earlier releases read no more
 
 
+def test_the_journal_is_there_before_the_second_batch_of_many_partitions(tmp_path):
+    with Server(str(tmp_path)).start() as server:
+        create(server.bootstrap, "t", 140)
+        answer = produce(connect(server), [("t", partition, batch([(None, b"x")])) for partition in range(140)], timeout=600_000)
+        assert {part["err"] for part in pparts(answer).values()} == {0}
+        wait_until(lambda: len(journals(server)) == 2, "there is no journal", PATIENCE_S)
+
+
 def test_the_syncs_of_a_long_checkpoint_overlap(preload, tmp_path):
     held = tmp_path / "held"
     with Server(str(tmp_path)).start(preload("support/held_syncs", HELD_SYNCS=held, HELD_PATHS="0000.log")) as server:
