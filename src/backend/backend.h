@@ -38,6 +38,7 @@
 
 #include "backend/topic_settings.h"
 #include "base/arena.h"
+#include "base/crc32c.h"
 #include "net/op.h"
 
 struct access_user;
@@ -264,6 +265,13 @@ struct backend_read {
     const struct backend_read_part *next_part;
     void *backend_state;
 };
+
+/* Of the name of the part's topic, or else of its id. A client can choose names with equal hashes. */
+static inline uint32_t read_part_topic_hash(const struct backend_read_part *part) {
+    if (part->topic.len < 0)
+        return crc32c(0, part->id.b, sizeof part->id.b);
+    return crc32c(0, part->topic.ptr, (size_t)part->topic.len);
+}
 
 /*
  * Wait until the parts of a read may have at least bytes_min bytes of new records, or until deadline_ms (op.status ST_TIMED_OUT). The call can end early.

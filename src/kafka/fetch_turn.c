@@ -1,19 +1,12 @@
 #include "kafka/fetch_turn.h"
 
-#include "base/crc32c.h"
-
 /* Batches are returned whole, so a response counts as full when less than an eighth of its limit is free. */
 #define FULL_DIVISOR 8
 
-static uint32_t topic_hash(const struct backend_read_part *part) {
-    if (part->topic.len < 0)
-        return crc32c(0, part->id.b, sizeof part->id.b);
-    return crc32c(0, part->topic.ptr, (size_t)part->topic.len);
-}
-
 int32_t fetch_turn_begin(struct fetch_turn *turn, const struct backend_read *read) {
     for (int32_t i = 0; turn->is_owed && i < read->parts_count; i++) {
-        if (read->parts[i].partition == turn->partition && topic_hash(&read->parts[i]) == turn->topic_hash) {
+        const struct backend_read_part *part = &read->parts[i];
+        if (part->partition == turn->partition && read_part_topic_hash(part) == turn->topic_hash) {
             turn->is_fixed = i == turn->place;
             return i;
         }
@@ -47,7 +40,7 @@ void fetch_turn_end(struct fetch_turn *turn, const struct backend_read *read, in
         next.backlogs++;
         if (lacks_room && !next.is_owed) {
             next.is_owed = true;
-            next.topic_hash = topic_hash(part);
+            next.topic_hash = read_part_topic_hash(part);
             next.partition = part->partition;
             next.place = (first + i) % read->parts_count;
         }

@@ -9,7 +9,6 @@
  */
 #include "backend/embedded/convert.h"
 #include "backend/embedded/embedded_impl.h"
-#include "base/crc32c.h"
 #include "base/mem.h"
 #include "net/reservation.h"
 
@@ -67,11 +66,6 @@ static void source_drop_data(struct read_source *s) {
     s->loan = NULL;
 }
 
-/* The name of the part's topic, or else its id. */
-static struct str part_key(const struct backend_read_part *part) {
-    return part->topic.len < 0 ? (struct str){(const char *)part->id.b, sizeof part->id.b} : part->topic;
-}
-
 static bool parts_share_topic(const struct backend_read_part *a, const struct backend_read_part *b) {
     return a->topic.len == b->topic.len &&
            (a->topic.len < 0 ? uuid_equal(&a->id, &b->id)
@@ -86,8 +80,7 @@ static struct read_source *source_enter(struct read_state *state, int32_t index)
         return s[-1].first;
 
     /* In a fetch session, the partitions of a topic do not stay together. */
-    const struct str key = part_key(part);
-    const uint32_t hash = crc32c(0, key.ptr, (size_t)key.len);
+    const uint32_t hash = read_part_topic_hash(part);
     struct read_source **bucket = &sources[hash % (uint32_t)state->call->parts_count].bucket;
     struct read_source *other = *bucket;
     for (int step = 0; other && step < CHAIN_STEPS_MAX; step++, other = other->chain)
