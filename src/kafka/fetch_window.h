@@ -5,10 +5,13 @@
  *
  * The kernel measures only the round trip to a proxy. But no *pause*, the time from a response to the request
  * that had to wait for it, is shorter than the round trip to the client. A pause between two Fetches also has
- * the consumer's work, so a slow consumer nearby would look distant. Two things prevent that:
+ * the consumer's work, so a slow consumer nearby would look distant. Two things make that rare:
  *
  * - The pause after ApiVersions has no such work. A connection without that pause counts as near.
  * - A large response lengthens the next pause, which would confirm an error. So some responses get no window.
+ *
+ * A nearby consumer that pauses after ApiVersions and before every Fetch cannot be told from a distant one. It
+ * keeps its window, within the limits by its rate and by FETCH_WINDOWS_BYTES_MAX.
  *
  * No I/O, no clock and no allocation. A window belongs to the loop of its connection. Times are monotonic.
  */

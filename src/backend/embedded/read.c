@@ -5,7 +5,8 @@
  * ahead (read_ahead.h).
  *
  * In the pool, a read moves on to the next kind of work only when a part needs that (enum read_stage). So readers
- * of the page cache do not queue behind readers of the disk.
+ * of the page cache do not queue behind readers of the disk, with one exception: only a read that may wait gets
+ * more than about 1 MiB of one partition from the store. Such a part counts as cold, even if it is cached.
  */
 #include "backend/embedded/convert.h"
 #include "backend/embedded/embedded_impl.h"
@@ -38,7 +39,7 @@ enum read_stage {
     READ_ON_LOOP,
     READ_CACHED,  /* converts records, and reads more than LOOP_BYTES_MAX in total */
     READ_OPENING, /* opens partitions */
-    READ_COLD,    /* waits for records from the disk */
+    READ_COLD,    /* waits for records from the disk, and reads more than LOOP_BYTES_MAX of one part */
 };
 
 /* A backend_read from its first call to its release. */
@@ -284,7 +285,7 @@ static enum status part_read(struct read_state *state, struct backend_read_part 
     if (part->offset < start || part->offset > end)
         return ST_OUT_OF_RANGE;
     if (part->offset < end && (r->bytes == 0 || (room > 0 && state->misses < MISSES_MAX))) {
-        /* Without waiting, the store returns only about 1 MiB. The pool fills a larger part. */
+        /* Without waiting, the store returns only about 1 MiB. READ_COLD fills a larger part. */
         const bool must_fill = r->fills_parts || state->stage != READ_ON_LOOP;
         if (!wait && must_fill && !state->next_read && room > LOOP_BYTES_MAX &&
             partition_bytes_after(s->partition, part->offset) > LOOP_BYTES_MAX)
