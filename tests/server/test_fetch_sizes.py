@@ -82,8 +82,12 @@ def test_one_partition_fills_the_second_response_behind_a_proxy(site):
         assert LARGE_BYTES <= fetched_bytes(conn) <= 8 * MIB
 
 
+@pytest.mark.parametrize("site", ["embedded"], indirect=True)
 def test_a_slow_consumer_nearby_gets_small_responses(site):
-    """A busy machine can delay the first Fetch so much that the connection counts as distant."""
+    """A busy machine can delay the first Fetch so much that the connection counts as distant.
+
+    On the bridge it would also make Iggy look distant, for all connections (D2-56).
+    """
 
     def stays_small():
         with Conn(site[0], timeout=SECONDS) as conn:
@@ -99,5 +103,5 @@ def test_a_slow_consumer_nearby_gets_small_responses(site):
 
 def test_one_partition_gives_min_bytes(site):
     with Conn(site[0], timeout=SECONDS) as conn:
-        sizes = [fetched_bytes(conn, offset, min=4 * MIB) for offset in (0, 0, 20, 40)]
+        sizes = [fetched_bytes(conn, offset, min=4 * MIB, wait=SECONDS * 1000 // 2) for offset in (0, 0, 20, 40)]
     assert all(3.5 * MIB <= size <= 8 * MIB for size in sizes), sizes
