@@ -5,11 +5,11 @@
  * ahead (read_ahead.h).
  *
  * In the pool, a read moves on to the next kind of work only when a part needs that (enum read_stage). So readers
- * of the page cache do not queue behind readers of the disk.
+ * of the page cache do not queue behind readers of the disk, with one exception: only a read that may wait gets
+ * more than about 1 MiB of one partition from the store. Such a part counts as cold, even if it is cached.
  */
 #include "backend/embedded/convert.h"
 #include "backend/embedded/embedded_impl.h"
-#include "base/crc32c.h"
 #include "base/mem.h"
 #include "net/reservation.h"
 
@@ -39,7 +39,7 @@ enum read_stage {
     READ_ON_LOOP,
     READ_CACHED,  /* converts records, and reads more than LOOP_BYTES_MAX in total */
     READ_OPENING, /* opens partitions */
-    READ_COLD,    /* waits for records from the disk */
+    READ_COLD,    /* waits for records from the disk, and reads more than LOOP_BYTES_MAX of one part */
 };
 
 /* A backend_read from its first call to its release. */
@@ -67,11 +67,6 @@ static void source_drop_data(struct read_source *s) {
     s->loan = NULL;
 }
 
-/* The name of the part's topic, or else its id. */
-static struct str part_key(const struct backend_read_part *part) {
-    return part->topic.len < 0 ? (struct str){(const char *)part->id.b, sizeof part->id.b} : part->topic;
-}
-
 static bool parts_share_topic(const struct backend_read_part *a, const struct backend_read_part *b) {
     return a->topic.len == b->topic.len &&
            (a->topic.len < 0 ? uuid_equal(&a->id, &b->id)
@@ -86,8 +81,7 @@ static struct read_source *source_enter(struct read_state *state, int32_t index)
         return s[-1].first;
 
     /* In a fetch session, the partitions of a topic do not stay together. */
-    const struct str key = part_key(part);
-    const uint32_t hash = crc32c(0, key.ptr, (size_t)key.len);
+    const uint32_t hash = read_part_topic_hash(part);
     struct read_source **bucket = &sources[hash % (uint32_t)state->call->parts_count].bucket;
     struct read_source *other = *bucket;
     for (int step = 0; other && step < CHAIN_STEPS_MAX; step++, other = other->chain)
@@ -291,7 +285,7 @@ static enum status part_read(struct read_state *state, struct backend_read_part 
     if (part->offset < start || part->offset > end)
         return ST_OUT_OF_RANGE;
     if (part->offset < end && (r->bytes == 0 || (room > 0 && state->misses < MISSES_MAX))) {
-        /* Without waiting, the store returns only about 1 MiB. The pool fills a larger part. */
+        /* Without waiting, the store returns only about 1 MiB. READ_COLD fills a larger part. */
         const bool must_fill = r->fills_parts || state->stage != READ_ON_LOOP;
         if (!wait && must_fill && !state->next_read && room > LOOP_BYTES_MAX &&
             partition_bytes_after(s->partition, part->offset) > LOOP_BYTES_MAX)
