@@ -1,6 +1,8 @@
 """What a gateway asks its Iggy server for while nothing happens there, and that it misses nothing."""
 
 import contextlib
+import functools
+import select
 import time
 
 import pytest
@@ -62,13 +64,30 @@ def test_one_listing_serves_the_consumers_of_all_loops(kind):
     with deployment(kind, between=Faults, THREADS=8) as bridge, contextlib.ExitStack() as stack:
         writer, *consumers = (stack.enter_context(contextlib.closing(Conn(bridge.bootstrap))) for _ in range(1 + len(names)))
         create(writer, names)
-        for name, consumer in zip(names, consumers, strict=True):
-            consumer.send("Fetch", 11, fetch_body(11, [(name, 0, 0)], wait=60_000))
         commands = bridge.proxy.commands
+
+        def fetch(name, consumer):
+            consumer.send("Fetch", 11, fetch_body(11, [(name, 0, 0)], wait=60_000))
+
+        def has_record(name, consumer):
+            """A Fetch that has expired is sent again."""
+            if not select.select([consumer.s], [], [], 0)[0]:
+                return False
+            if perr(consumer.recv(60))["rec"]:
+                return True
+            fetch(name, consumer)
+            return False
+
+        def has_listed(count):
+            assert not any(map(has_record, names, consumers))
+            return commands[TOPICS] >= count
+
+        for name, consumer in zip(names, consumers, strict=True):
+            fetch(name, consumer)
 
         def is_cheap():
             began, before = time.monotonic(), commands.copy()
-            wait_until(lambda: commands[TOPICS] >= before[TOPICS] + listings, "listings")
+            wait_until(lambda: has_listed(before[TOPICS] + listings), "listings")
             asked, ticks = commands - before, (time.monotonic() - began) * 10
             return asked[TOPICS] <= ticks + 2 and asked[TOPIC] < len(names)
 
@@ -78,7 +97,7 @@ def test_one_listing_serves_the_consumers_of_all_loops(kind):
         with contextlib.closing(Conn(other.bootstrap)) as conn:
             for name, consumer in zip(names, consumers, strict=True):
                 write(conn, name, [b"v"])
-                assert perr(consumer.recv(60))["rec"]
+                wait_until(functools.partial(has_record, name, consumer), f"the record of {name}")
 
 
 @pytest.mark.parametrize("threads", [1, 2])

@@ -125,10 +125,8 @@ static int32_t loop_quiet_count(const struct fetch_loop *f, int64_t second) {
     return second - f->second <= 1 ? MAX(count, before) : 0;
 }
 
-/* Counts m among the quiet topics. Returns those of all loops; each loop that reads a topic counts it. */
-static int32_t quiet_topics_add(struct fetch_loop *f, struct topic_metadata *m, int64_t now_ms) {
-    const struct bridge *b = f->loop->bridge;
-    const int64_t second = now_ms / 1000, tick = now_ms / METADATA_FRESH_MS;
+static void quiet_topics_add(struct fetch_loop *f, struct topic_metadata *m, int64_t now_ms) {
+    const int64_t second = now_ms / 1000;
     if (second != f->second) {
         f->quiet_before = second == f->second + 1 ? f->quiet_count : 0;
         f->quiet_count = 0;
@@ -137,7 +135,12 @@ static int32_t quiet_topics_add(struct fetch_loop *f, struct topic_metadata *m, 
     if (m->counted_second != second)
         f->quiet_count++;
     m->counted_second = second;
+}
 
+/* Of all loops. Each loop that reads a topic counts it. */
+static int32_t quiet_topics_count(struct fetch_loop *f, int64_t now_ms) {
+    const struct bridge *b = f->loop->bridge;
+    const int64_t second = now_ms / 1000, tick = now_ms / METADATA_FRESH_MS;
     if (tick != f->others_tick) {
         f->others_tick = tick;
         f->others_count = 0;
@@ -145,6 +148,22 @@ static int32_t quiet_topics_add(struct fetch_loop *f, struct topic_metadata *m, 
             f->others_count += l == f->loop ? 0 : loop_quiet_count(l->fetch, second);
     }
     return loop_quiet_count(f, second) + f->others_count;
+}
+
+/* The waits count, too. Otherwise the first topics beyond them would each cost ten requests a second. */
+static bool topics_are_enough(const struct fetch_loop *f, int32_t quiet_count, bool lacks_wait) {
+    const int32_t count = quiet_count + (lacks_wait ? f->loop->bridge->waits_count : 0);
+    return count >= QUIET_TOPICS_MIN && count >= f->listed_count / LISTED_FOR_ONE_MAX;
+}
+
+bool listing_replaces_wait(struct bridge_loop *l, const struct topic_metadata *m) {
+    struct fetch_loop *f = l->fetch;
+    const int64_t now_ms = loop_now_ms(l->loop);
+
+    /* The growth is also unknown before the second answer, which a watch gets soon. */
+    const bool is_unexplained = m->growth == GROWTH_UNKNOWN && m->requested_ms > m->first_seen_ms;
+    return !is_unexplained && now_ms >= f->list_after_ms &&
+           topics_are_enough(f, quiet_topics_count(f, now_ms), true);
 }
 
 bool topic_is_due(const struct topic_metadata *m, int32_t quiet_count, int64_t now_ms) {
@@ -163,13 +182,9 @@ static bool listing_pays(struct fetch_loop *f, struct topic_metadata *m, const s
     if (!topic_is_predictable(m, lookup, now_ms) || now_ms < f->list_after_ms)
         return false;
 
-    int32_t count = quiet_topics_add(f, m, now_ms);
-    if (topic_is_due(m, count, now_ms))
-        return false;
-
-    /* Otherwise the first topics beyond the waits would each cost ten requests a second. */
-    count += m->lacks_wait ? f->loop->bridge->waits_count : 0;
-    return count >= QUIET_TOPICS_MIN && count >= f->listed_count / LISTED_FOR_ONE_MAX;
+    quiet_topics_add(f, m, now_ms);
+    const int32_t count = quiet_topics_count(f, now_ms);
+    return !topic_is_due(m, count, now_ms) && topics_are_enough(f, count, m->lacks_wait);
 }
 
 static bool listing_confirms(struct bridge_loop *l, const struct listing *list, struct topic_metadata *m) {
@@ -211,9 +226,10 @@ static void lookup_on_listing(struct op *op) {
         return;
     }
 
+    /* Time that has passed at another loop does not show that this one cannot list. */
     if (list)
         l->fetch->listed_count = list->topics_count;
-    else
+    else if (op->status != ST_TIMED_OUT || !lookup->listing.has_followed)
         l->fetch->list_after_ms = loop_now_ms(l->loop) + FAILED_PAUSE_MS;
 
     struct topic_metadata *m = metadata_cached(l, lookup->topic.name, &lookup->topic.id);

@@ -2,9 +2,16 @@
 #include "backend/iggy/fetch/lookups.h"
 
 #include <sys/param.h>
+#include <unistd.h>
 
+#include "backend/iggy/fetch/fetch_loop.h"
 #include "backend/iggy/fetch/reader_test.h"
+#include "backend/iggy/metadata/shared_listing.h"
+#include "backend/iggy/pages/page_request.h"
+#include "base/clock.h"
 #include "base/le.h"
+#include "iggy/errors.h"
+#include "net/loop.h"
 #include "testing/test.h"
 
 #define LONG_MS  20000
@@ -94,6 +101,14 @@ static void open_without_waits(void) {
     fetch_without_records(5);
 }
 
+static void fetch_until_listings(int count) {
+    const int64_t deadline_ms = clock_ms() + RIG_WAIT_MS;
+    while (fake_seen(&rig.server, IGGY_CMD_get_topics) < count) {
+        CHECK(clock_ms() < deadline_ms);
+        fetch_without_records(5);
+    }
+}
+
 static void close_all(void) {
     reader_release(&reader);
     rig_close(&rig);
@@ -102,8 +117,7 @@ static void close_all(void) {
 TEST(a_quiet_topic_without_a_wait_is_not_fetched_and_gets_a_wait_after_a_message) { /* D2-97, D2-98 */
     open_without_waits();
     const int before = fetches();
-    while (fake_seen(&rig.server, IGGY_CMD_get_topics) < 2)
-        fetch_without_records(5);
+    fetch_until_listings(2);
     CHECK_EQ(fetches(), before);
 
     const struct backend_read_part *p = fetch_begin(5);
@@ -120,20 +134,52 @@ TEST(a_quiet_topic_without_a_wait_is_not_fetched_and_gets_a_wait_after_a_message
     close_all();
 }
 
-static void metadata_grow_old(struct bridge_loop *l, void *unused) {
-    struct topic_metadata *m = metadata_cached(l, STR("t"), NULL);
-    (void)unused;
-    m->requested_ms -= 2 * METADATA_FRESH_MS;
-    m->listed_ms = 0;
+/* All counters and listings from before the write are at least so old afterwards. */
+static void write_and_let_age(int64_t age_ms) {
+    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 2, .letter = 'b'});
+
+    const int64_t until_ms = clock_ms() + age_ms;
+    while (clock_ms() <= until_ms)
+        usleep(10000);
+}
+
+static void check_counters_are_too_old(int64_t age_ms, bool comes_back) {
+    open_without_waits();
+    write_and_let_age(age_ms);
+
+    const struct backend_read_part *p = fetch_begin(5);
+    reader.read.comes_back = comes_back;
+    reader_run(&reader);
+    CHECK_EQ(part_records(p), 2);
+    close_all();
 }
 
 TEST(old_counters_do_not_hide_a_message_of_a_topic_without_a_wait) { /* D2-97 */
-    open_without_waits();
-    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 2, .letter = 'b'});
-    rig_run(&rig, metadata_grow_old, NULL);
+    check_counters_are_too_old(END_FRESH_US / 1000, true);
+    check_counters_are_too_old(METADATA_FRESH_MS, false);
+}
 
+static int requests(void) {
+    return fetches() + fake_seen(&rig.server, IGGY_CMD_get_topic) +
+           fake_seen(&rig.server, IGGY_CMD_get_topics);
+}
+
+TEST(a_round_does_not_wait_for_the_counters_that_its_watch_will_read) { /* D2-97 */
+    const int64_t began_ms = clock_ms();
+    open_without_waits();
+    write_and_let_age(2 * METADATA_FRESH_MS);
+
+    /* On a slow machine, the counters can be too old. */
+    const int before = requests();
     const struct backend_read_part *p = fetch_begin(5);
     reader_run(&reader);
+    CHECK_EQ(p->status, ST_OK);
+    CHECK(requests() == before || clock_ms() - began_ms >= END_FRESH_US / 1000);
+
+    if (part_records(p) == 0) {
+        CHECK_EQ(reader_watch(&reader, 1, LONG_MS), ST_OK);
+        reader_run(&reader);
+    }
     CHECK_EQ(part_records(p), 2);
     close_all();
 }
@@ -148,4 +194,94 @@ TEST(a_fetch_that_does_not_wait_asks_for_a_topic_without_a_wait) { /* D2-48 */
     reader_run(&reader);
     CHECK_EQ(part_records(p), 2);
     close_all();
+}
+
+/* ---- topics that no listing serves ---- */
+
+static void check_gets_a_wait(void) {
+    const int before = fetches();
+    const int64_t deadline_ms = clock_ms() + RIG_WAIT_MS / 4; /* within the pause after a failed listing */
+    do
+        fetch_without_records(5);
+    while (fetches() == before && clock_ms() < deadline_ms);
+
+    CHECK(fetches() > before);
+    fake_expect_waiting(&rig.server, 1);
+    close_all();
+}
+
+TEST(a_quiet_topic_gets_a_wait_after_a_listing_has_failed) { /* D2-98 */
+    open_without_waits();
+    fake_refuse(&rig.server, IGGY_CMD_get_topics, IGGY_ERR_UNAUTHORIZED, INT32_MAX);
+    fetch_until_listings(fake_seen(&rig.server, IGGY_CMD_get_topics) + 1);
+    check_gets_a_wait();
+}
+
+static void loop_list_many_topics(struct bridge_loop *l, void *unused) {
+    (void)unused;
+    l->fetch->listed_count = 30000;
+}
+
+TEST(a_quiet_topic_gets_a_wait_if_too_few_topics_are_read_for_a_listing) { /* D2-98 */
+    open_without_waits();
+    rig_run(&rig, loop_list_many_topics, NULL);
+    check_gets_a_wait();
+}
+
+/* ---- lookups that time out ---- */
+
+static struct fresh_lookup lookup;
+static sem_t looked_up;
+
+static void on_looked_up(struct op *op) {
+    (void)op;
+    metadata_unref(lookup.topic.metadata);
+    sem_post(&looked_up);
+}
+
+static void look_up_briefly(struct bridge_loop *l, void *unused) {
+    const int64_t now_ms = loop_now_ms(l->loop);
+    struct topic_metadata *m = metadata_cached(l, STR("t"), NULL);
+    (void)unused;
+    m->requested_ms -= METADATA_FRESH_MS;
+    m->growth = GROWTH_NONE;
+    m->lacks_wait = true;
+
+    lookup = (struct fresh_lookup){
+        .topic = {.name = STR("t"), .newer_than_ms = now_ms - 1, .deadline_ms = now_ms + SHORT_MS}};
+    CHECK(!fresh_look_up(l, &lookup, on_looked_up));
+}
+
+/* Whether the loop stops listing after a lookup has waited in vain for a list of another loop, or its own. */
+static bool timeout_pauses_listings(bool follows) {
+    struct listing_member stalled = {0};
+    int64_t due_ms;
+    rig_open(&rig, (struct rig_options){0});
+    rig.bridge->waits_count = 1000;
+    fake_add_topic(&rig.server, "kafka", "t", 1);
+    CHECK_EQ(read_one(&rig, "t", 0, 0).status, ST_OK);
+
+    struct shared_listing *shared = rig.bridge->shared_listing;
+    fake_hold(&rig.server, IGGY_CMD_get_topics);
+    if (follows)
+        CHECK_EQ(shared_listing_next(shared, &stalled, true, clock_ms() + RIG_WAIT_MS, &due_ms),
+                 LISTING_READ);
+
+    sem_init(&looked_up, 0, 0);
+    rig_run(&rig, look_up_briefly, NULL);
+    while (sem_wait(&looked_up) != 0)
+        continue;
+    sem_destroy(&looked_up);
+    CHECK_EQ(lookup.listing.op.status, ST_TIMED_OUT);
+    const bool pauses = rig.bridge->per_loop[0].fetch->list_after_ms > 0;
+
+    shared_listing_end(shared, &stalled, NULL);
+    fake_let_go(&rig.server);
+    rig_close(&rig);
+    return pauses;
+}
+
+TEST(a_stalled_reader_does_not_make_its_followers_stop_listing) { /* D2-95 */
+    CHECK(!timeout_pauses_listings(true));
+    CHECK(timeout_pauses_listings(false));
 }

@@ -237,7 +237,7 @@ static bool part_is_at_end(const struct read_part *p, const struct known_end *kn
     if (!metadata_fetches(t->metadata) &&
         metadata_end(&t->metadata->partitions[p->call->partition]) == known->offset)
         return true;
-    if (read_part_counted_us(p, known) >= (t->began_ms - METADATA_FRESH_MS) * 1000)
+    if (read_part_counted_us(p, known) >= (t->began_ms - read_topic_counters_ms_max(t)) * 1000)
         return true;
     return t->reading->call->comes_back && t->reading->round_us - known->checked_us <= PAGE_FRESH_US;
 }

@@ -88,6 +88,12 @@ enum status read_topic_take_lookup(struct read_topic *t) {
     return t->lookup.op.status;
 }
 
+/* A listing can take several round trips, and would delay the records of the other topics in the response. */
+int64_t read_topic_counters_ms_max(const struct read_topic *t) {
+    const bool is_left_to_watch = t->reading->call->comes_back && metadata_fetches(t->metadata);
+    return is_left_to_watch ? END_FRESH_US / 1000 : METADATA_FRESH_MS;
+}
+
 /* Whether recent counters may answer all parts that are due, without a FetchMessages. */
 static bool topic_needs_only_counters(const struct read_topic *t) {
     if (!t->metadata->lacks_wait)
@@ -156,9 +162,10 @@ static bool topic_needs_refresh(const struct read_topic *t) {
 
 static void topic_use_metadata(struct read_topic *t) {
     const int64_t now_ms = loop_now_ms(t->reading->loop->loop);
-    if (t->any_age && !topic_takes_any_age(t) && metadata_true_ms(t->metadata) < now_ms - METADATA_FRESH_MS) {
+    const int64_t oldest_ms = now_ms - read_topic_counters_ms_max(t);
+    if (t->any_age && !topic_takes_any_age(t) && metadata_true_ms(t->metadata) < oldest_ms) {
         t->any_age = false;
-        topic_read_metadata(t, now_ms - METADATA_FRESH_MS);
+        topic_read_metadata(t, oldest_ms);
     } else if (topic_needs_refresh(t)) {
         t->refreshed = true;
         topic_read_metadata(t, now_ms);
@@ -197,7 +204,10 @@ static int64_t topic_age_ms_max(const struct read_topic *t) {
 
     /* A distant Iggy would be asked twice in each round, though the consumer has records to read (D2-50). */
     const int64_t fresh_ms = t->reading->fresh_us / 1000;
-    return fresh_ms > METADATA_FRESH_MS && read_topic_backlogs(t) > 0 ? fresh_ms : METADATA_FRESH_MS;
+    if (fresh_ms > METADATA_FRESH_MS && read_topic_backlogs(t) > 0)
+        return fresh_ms;
+
+    return t->metadata ? read_topic_counters_ms_max(t) : METADATA_FRESH_MS;
 }
 
 void read_topic_ask(struct read_topic *t) {

@@ -159,6 +159,9 @@ bool read_topic_look_up(struct read_topic *t, const struct access_user *user, in
 /* In `done`: takes the result of the lookup, and returns its status. */
 enum status read_topic_take_lookup(struct read_topic *t);
 
+/* The age up to which its counters may answer a part at the end. It must have metadata (D2-50, D2-97). */
+int64_t read_topic_counters_ms_max(const struct read_topic *t);
+
 struct request_terms read_topic_terms(const struct read_topic *t);
 
 /* ---- codecs.c ---- */

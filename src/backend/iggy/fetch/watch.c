@@ -253,10 +253,11 @@ static void part_on_heard(struct op *op);
  * without a wait needs as many requests as one with a wait (D2-99).
  */
 static bool topic_may_wait(const struct read_topic *t, const struct known_end *known) {
-    const struct bridge_loop *l = t->reading->loop;
+    struct bridge_loop *l = t->reading->loop;
     const int64_t grown_ms = MAX(t->metadata->grown_ms, known->risen_us / 1000);
     const bool is_quiet = grown_ms == 0 || loop_now_ms(l->loop) - grown_ms > QUIET_AFTER_MS;
-    if (is_quiet && l->bridge->waits_count >= QUIET_WAITS_MAX && t->reading->nodes_count == 1)
+    if (is_quiet && l->bridge->waits_count >= QUIET_WAITS_MAX && t->reading->nodes_count == 1 &&
+        listing_replaces_wait(l, t->metadata))
         return false;
 
     return iggy_router_may_wait(l->router);

@@ -142,6 +142,7 @@ static bool lookup_follow(struct listings *ls, struct waiter *w) {
     waiter_join(&ls->followers, w);
     if (is_first)
         followers_serve(ls);
+    ((struct listing_lookup *)w)->has_followed = !ls->next;
     return true;
 }
 
@@ -168,6 +169,7 @@ static void lookup_continue(struct waiter *w) {
 void listing_get(struct bridge_loop *l, struct listing_lookup *lookup, op_fn *done) {
     waiter_start((struct waiter *)lookup, l, done);
     lookup->listing = NULL;
+    lookup->has_followed = false;
     lookup_continue((struct waiter *)lookup);
 }
 

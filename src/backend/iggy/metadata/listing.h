@@ -36,6 +36,7 @@ struct listing_lookup {
     struct waiter;
     bool with_counts; /* those of messages and bytes must be as recent, too */
     struct listing *listing;
+    bool has_followed; /* out: it began to wait for the list of another loop */
 };
 void listing_get(struct bridge_loop *l, struct listing_lookup *lookup, op_fn *done);
 

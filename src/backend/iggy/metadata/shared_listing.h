@@ -9,8 +9,11 @@
 
 #include "backend/iggy/metadata/listing.h"
 
-/* After this time, a read no longer keeps other loops from their own: its loop or its session may hang. */
-#define FOLLOW_MS ((int64_t)500)
+/*
+ * After this time, a read no longer keeps other loops from their own: its loop or its session may hang. That
+ * leaves them a part of the 250 ms that a Fetch waits for metadata in a cluster (D2-51).
+ */
+#define FOLLOW_MS ((int64_t)150)
 
 /* One loop. It must stay in place until all loops have stopped. */
 struct listing_member {

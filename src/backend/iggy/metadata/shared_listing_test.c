@@ -168,8 +168,8 @@ TEST(a_reader_without_an_answer_holds_up_no_other_loop) {
 
     fake_let_go(&rig.server);
     CHECK_EQ(ask_end(0), ST_OK);
-    ask_begin(0, askers[0].requested_ms); /* the late list has not replaced the newer one */
     const int before = listings();
+    ask_begin(0, askers[0].requested_ms); /* the late list has not replaced the newer one */
     CHECK_EQ(ask_end(0), ST_OK);
     CHECK_EQ(listings(), before);
     rig_close(&rig);
