@@ -7,12 +7,12 @@
 
 #include "wire/records.h"
 
-#define OTHER_FILES_COUNT 32 /* open files that are not segments */
+#define OTHER_FILES_COUNT 32 /* open files that belong neither to segments nor to the journal */
 
 /* After `verify DIR`, a plain `repair` would work on the configured directory instead. */
 #define NAME_THE_DIRECTORY "Give `repair` that directory in --data-dir, or for a backup a copy of it"
 
-/* Raise the limit on open files. Returns how many segments may be open. */
+/* Raise the limit on open files. Returns how many files of segments and of the journal may be open. */
 static int32_t allow_open_segments(void) {
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0)

@@ -32,7 +32,7 @@ struct store_selection {
 /* The arguments and results of one call. The callbacks run in the caller's thread. */
 struct store_inspection {
     const char *data_dir;
-    int32_t files_max;                 /* segments of a partition that may be kept open */
+    int32_t files_max;                 /* open files for the journal and the segments of a partition */
     struct store_selection *selection; /* only for store_backup; NULL: all topics */
     void *user;
     void (*progress)(void *user, int64_t done_bytes, int64_t total_bytes); /* the total is an estimate */

@@ -7,6 +7,7 @@
 #include "store/inspect/folder_walk.h"
 #include "store/inspect/missing_segments.h"
 #include "store/inspect/segment_repair.h"
+#include "store/journal/journal_plan.h"
 #include "store/scan.h"
 
 #define ATTEMPTS_MAX 20 /* for a partition that has more segments than can be kept open */
@@ -341,12 +342,13 @@ static enum status walk_segment(struct partition_walk *p, struct snapshot_segmen
 }
 
 enum status walk_partition(struct folder_walk *w) {
+    const int32_t segments_max = w->call->files_max - JOURNAL_FILES_MAX;
     const int64_t bytes_before = w->call->log_bytes;
     enum status st = w->source ? backup_source_select(w->source, w->topic, w->folder) : ST_OK;
 
     for (int i = 0; i == 0 ? !st : st == ST_AGAIN && i < ATTEMPTS_MAX && !w->repair; i++) {
         struct partition_walk p = {
-            .walk = w, .files = {.dir_fd = w->dir_fd, .folder = w->folder, .files_max = w->call->files_max}};
+            .walk = w, .files = {.dir_fd = w->dir_fd, .folder = w->folder, .files_max = segments_max}};
         w->call->log_bytes = bytes_before;
         st = w->target && i > 0 ? backup_target_remove(w->target, w->folder) : ST_OK;
 

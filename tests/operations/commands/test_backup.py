@@ -88,7 +88,7 @@ def test_the_copy_of_an_older_folder_has_all_that_clients_saw_there(sample, end,
         assert {what: seen.get(what) for what in expected} == folder.with_ids(expected)
 
 
-@pytest.mark.parametrize("wrapper", [(), ("prlimit", "--nofile=33")], ids=["all segments open", "one segment open"])
+@pytest.mark.parametrize("wrapper", [(), ("prlimit", "--nofile=57")], ids=["all segments open", "one segment open"])
 def test_compaction_and_deletions_during_a_backup_leave_a_consistent_copy(wrapper, tmp_path):
     written = [(b"deleted", b"1"), (b"changed", b"1"), (b"deleted", None), (b"kept", b"1")]
     compact = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"}
