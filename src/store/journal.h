@@ -44,7 +44,8 @@ struct journal_syncs {
     struct partition *const *partitions; /* borrowed */
     int32_t count;
     _Atomic int32_t left_count; /* the last ones, which no thread has taken yet; may be negative */
-    _Atomic int status;         /* enum status of a sync that has failed */
+    _Atomic int status;         /* enum status of the first sync that has failed */
+    int error;                  /* file_last_error after that sync */
 };
 
 struct journal {
@@ -106,7 +107,8 @@ void journal_close_current(struct journal *j);
 
 /*
  * With checkpoint_lock: sync the partitions, with any threads that call store_journal_help. Their topics must be
- * held. `between` may be NULL; otherwise this thread calls it before each sync. Statuses as partition_sync.
+ * held. `between` may be NULL; otherwise this thread calls it before each sync. Statuses as partition_sync;
+ * file_last_error is that of the thread whose sync has failed.
  */
 enum status journal_sync_all(struct store *s, struct partition *const *partitions, int32_t count,
                              void (*between)(struct store *s)) MUST_USE;

@@ -211,6 +211,32 @@ TEST_COSTLY(a_journal_of_many_files_loses_nothing_if_its_work_fails_at_any_sync)
             check_power_cut_after(fail_in_work);
 }
 
+/* A power cut could undo the name, and the blocks would be lost with it. */
+TEST_COSTLY(a_file_of_the_journal_is_not_used_after_a_failed_sync_of_its_name) {
+    struct log l = log_open(log_dir(), SEGMENT_BYTES);
+    begin(&l);
+    fill_files(&l, 1);
+    file_fail_at(FILE_SYNC, 2, EIO); /* after that of the new file's zeros */
+    CHECK_EQ(store_journal_checkpoint(l.s), ST_IO);
+    file_fail_at(FILE_SYNC, 0, 0);
+    CHECK(refusals_count == 1 && files_count(l.dir) == JOURNAL_FILES_MIN);
+    CHECK_EQ(atomic_load(&l.s->journal.usable_count), 1);
+    log_close(&l);
+
+    l = log_open(log_dir(), SEGMENT_BYTES);
+    begin(&l);
+    fill_files(&l, MANY_FILES - 1);
+    const struct journal_file *first = &l.s->journal.files[0];
+    const uint64_t old_seed = first->seed;
+
+    file_fail_at(FILE_SYNC, PARTITIONS + 2, EIO); /* after those of the partitions and of the doubled file */
+    CHECK_EQ(store_journal_checkpoint(l.s), ST_IO);
+    file_fail_at(FILE_SYNC, 0, 0);
+    CHECK(first->seed != old_seed);
+    CHECK_EQ(atomic_load(&first->state), JOURNAL_CLOSED);
+    log_close(&l);
+}
+
 TEST_COSTLY(a_new_partition_gets_nothing_from_any_file_of_the_journal) {
     struct journal_index x = {0};
     struct log l = log_open(log_dir(), SEGMENT_BYTES);
@@ -247,6 +273,14 @@ static void *checkpoint(void *store) {
     return NULL;
 }
 
+/* store_journal_takes is true a moment before a file is READY. A CURRENT one stays until it is full. */
+static bool claims_file(struct store *s) {
+    store_journal_begin(s);
+    const bool has_file = s->journal.current != NULL;
+    CHECK_EQ(store_journal_commit(s), ST_OK);
+    return has_file;
+}
+
 static void write_beside_checkpoints(struct log *l) {
     pthread_t threads[3];
     begin(l);
@@ -254,7 +288,7 @@ static void write_beside_checkpoints(struct log *l) {
         CHECK_EQ(pthread_create(&threads[i], NULL, i == 0 ? checkpoint : help, l->s), 0);
 
     for (int i = 0; i < 40; i++) {
-        while (!store_journal_takes(l->s, l->p))
+        while (!claims_file(l->s))
             usleep(100);
         write_block(l);
     }
@@ -269,10 +303,17 @@ TEST_COSTLY(the_journal_loses_nothing_while_several_threads_sync_for_its_checkpo
     check_power_cut_after(write_beside_checkpoints);
 }
 
+static void *help_once(void *store) {
+    store_journal_help(store);
+    return NULL;
+}
+
 /* Only the helper syncs, and its third sync fails. */
 static void help_in_vain(struct store *s) {
-    file_fail_at(FILE_SYNC, 3, EIO);
-    store_journal_help(s);
+    pthread_t thread;
+    file_fail_at(FILE_SYNC, 3, EUCLEAN);
+    CHECK_EQ(pthread_create(&thread, NULL, help_once, s), 0);
+    CHECK_EQ(pthread_join(thread, NULL), 0);
     file_fail_at(FILE_SYNC, 0, 0);
 }
 
@@ -282,6 +323,7 @@ TEST_COSTLY(a_failed_sync_of_a_helper_fails_the_checkpoint_of_the_journal) {
     write_block(&l);
 
     CHECK_EQ(journal_sync_all(l.s, l.t->partitions, PARTITIONS, help_in_vain), ST_IO);
+    CHECK_EQ(file_last_error(), EUCLEAN);
     CHECK(partition_is_journaled(l.p));
     log_close(&l);
 }

@@ -1,4 +1,5 @@
 /* The syncs of a checkpoint. Other threads can take a part of them, because a disk overlaps the syncs of files. */
+#include "store/core/file.h"
 #include "store/journal.h"
 #include "store/partition.h"
 #include "store/store_impl.h"
@@ -15,8 +16,9 @@ static bool sync_next(struct journal_syncs *syncs) {
 
     struct partition *p = syncs->partitions[syncs->count - left];
     const enum status st = partition_sync(p);
-    if (st && !partition_deleted(p)) {
-        atomic_store(&syncs->status, st);
+    int expected = ST_OK;
+    if (st && !partition_deleted(p) && atomic_compare_exchange_strong(&syncs->status, &expected, (int)st)) {
+        syncs->error = file_last_error();
         atomic_store(&syncs->left_count, 0);
     }
     return true;
@@ -43,7 +45,10 @@ enum status journal_sync_all(struct store *s, struct partition *const *partition
     } while (sync_next(syncs));
 
     syncs_set(syncs, NULL, 0);
-    return (enum status)atomic_exchange(&syncs->status, ST_OK);
+    const enum status st = (enum status)atomic_exchange(&syncs->status, ST_OK);
+    if (st)
+        (void)!file_status(syncs->error); /* for store_cause in this thread */
+    return st;
 }
 
 bool store_journal_wants_help(struct store *s) {
