@@ -15,7 +15,7 @@ static int64_t at_most(int64_t value, int64_t most) {
 }
 
 static int64_t connections_of(int64_t share, int64_t connections_max) {
-    return share < connections_max ? at_least(share, CONNECTIONS_MIN) : connections_max;
+    return at_most(at_least(share, CONNECTIONS_MIN), connections_max);
 }
 
 struct file_shares file_shares_of(int32_t files_max, int64_t threads_count, int64_t listeners_count,

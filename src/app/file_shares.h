@@ -14,8 +14,9 @@ struct file_shares {
 };
 
 /*
- * Of what the event loops leave, a quarter is for partitions. Of the rest a quarter is for Iggy clients, and the
- * Kafka listeners get equal parts. No listener gets more than connections_max.
+ * Of what the event loops leave, a quarter is for partitions, but more than 10,000 only if the connections do not
+ * need them. Of the rest a quarter is for Iggy clients, and the Kafka listeners get equal parts. No listener gets
+ * more than connections_max.
  */
 struct file_shares file_shares_of(int32_t files_max, int64_t threads_count, int64_t listeners_count,
                                   int64_t connections_max);
