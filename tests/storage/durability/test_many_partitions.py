@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.bridge.routine.history import LAST_RELEASE
-from tests.operations.commands.inspection import run, succeeds
+from tests.operations.commands.inspection import append_segment, run, succeeds
 from tests.storage.campaign.repair.layout import journal_blocks
 from tests.storage.durability.load import PATIENCE_S, Acknowledged, Producer, compare, connect, create
 from tests.storage.durability.test_disk import Mount
@@ -18,7 +18,7 @@ from tests.storage.power.test_power_cuts import Machine, OnlyWhatWasSynced
 from tests.storage.repair.directories import flip, repair
 from tests.support import effort, releases
 from tests.support.asks import write
-from tests.support.kwire import batch, pparts, produce
+from tests.support.kwire import batch, mktopic, pparts, produce
 from tests.support.server import Server
 from tests.support.wait import wait_until
 
@@ -32,17 +32,21 @@ def journals(server):
     return sorted(Path(server.data).glob("journal-*"))
 
 
+def has_no_blocks(path):
+    with path.open("rb") as file:
+        return not any(journal_blocks(path.name, file.read(4 * KIB)))
+
+
+def sleeps(server):
+    return all(b"(sleeping)" in path.read_bytes() for path in Path(f"/proc/{server.pid}/task").glob("*/status"))
+
+
 def has_spare_file(server):
-    """A whole file without blocks. A load that waits for it does not depend on the speed of the machine."""
+    """A file without blocks, which no thread still extends or syncs. After it, the journal takes the next request."""
     try:
-        for path in journals(server):
-            with path.open("rb") as file:
-                size = os.fstat(file.fileno()).st_size
-                if size >= MIB and size.bit_count() == 1 and not any(journal_blocks(path.name, file.read(4 * KIB))):
-                    return True
-    except FileNotFoundError:
-        pass
-    return False
+        return any(map(has_no_blocks, journals(server))) and sleeps(server)
+    except (FileNotFoundError, ProcessLookupError):
+        return False
 
 
 class Load:
@@ -115,13 +119,16 @@ def test_the_syncs_of_a_long_checkpoint_overlap(preload, tmp_path):
         firsts = itertools.cycle(range(0, load.partitions, WIDTH))
 
         def has_begun():
-            if has_spare_file(server):
+            if has_spare_file(server) and held.stat().st_size == 0:
                 assert load.send(next(firsts), 8 * KIB) == {0}
             return held.stat().st_size > 0
 
         try:
             wait_until(has_begun, "there is no checkpoint", PATIENCE_S, pause=0.002)
-            wait_until(lambda: load.send(0, 10) == {0} and held.stat().st_size == 4, "no helpers sync", PATIENCE_S)
+
+            # Most of the spare file is left, so this append needs no sync of a segment, which would be held.
+            write(load.conn, "t", [b"x"], load.partitions - 1)
+            wait_until(lambda: held.stat().st_size == 4, "no helpers sync", PATIENCE_S)
         finally:
             held.unlink()
 
@@ -173,6 +180,24 @@ def test_more_written_partitions_than_open_files_cause_one_warning(tmp_path):
         assert f"allowed={PARTITIONS}" in server.wait_for_line(text)
         check_whole(server, load.acknowledged)
         assert len(server.lines(text)) == 1
+
+
+def test_inspections_leave_open_files_for_the_largest_journal(tmp_path):
+    with Server(str(tmp_path)).start() as server:
+        conn = connect(server)
+        assert mktopic(conn, "t", 1, {"segment.ms": "1"}) == 0
+        for _ in range(64):
+            append_segment(conn, "t", [(None, b"x")])
+
+    data, wrapper = Path(server.data), ("prlimit", "--nofile=80")
+    assert len(list(data.rglob("0*.log"))) > 80 - 24
+    for seed in range(24):
+        (data / f"journal-{seed:016x}").write_bytes(bytes(MIB))
+
+    succeeds(data, "verify", wrapper=wrapper)
+    succeeds(data, "backup", tmp_path / "copy", wrapper=wrapper)
+    flip(min(data.rglob("0*.log")), 65)
+    repair(data, f"--from={tmp_path / 'copy'}", wrapper=wrapper)
 
 
 # ---- after a crash ----
