@@ -198,8 +198,8 @@ TEST(a_fetch_that_does_not_wait_asks_for_a_topic_without_a_wait) { /* D2-48 */
 
 /* ---- topics that no listing serves ---- */
 
-static void check_gets_a_wait(void) {
-    const int before = fetches();
+/* before: of fetches, while the listing still served the topic. */
+static void check_gets_a_wait(int before) {
     const int64_t deadline_ms = clock_ms() + RIG_WAIT_MS / 4; /* within the pause after a failed listing */
     do
         fetch_without_records(5);
@@ -212,9 +212,10 @@ static void check_gets_a_wait(void) {
 
 TEST(a_quiet_topic_gets_a_wait_after_a_listing_has_failed) { /* D2-98 */
     open_without_waits();
+    const int before = fetches();
     fake_refuse(&rig.server, IGGY_CMD_get_topics, IGGY_ERR_UNAUTHORIZED, INT32_MAX);
     fetch_until_listings(fake_seen(&rig.server, IGGY_CMD_get_topics) + 1);
-    check_gets_a_wait();
+    check_gets_a_wait(before);
 }
 
 static void loop_list_many_topics(struct bridge_loop *l, void *unused) {
@@ -225,7 +226,7 @@ static void loop_list_many_topics(struct bridge_loop *l, void *unused) {
 TEST(a_quiet_topic_gets_a_wait_if_too_few_topics_are_read_for_a_listing) { /* D2-98 */
     open_without_waits();
     rig_run(&rig, loop_list_many_topics, NULL);
-    check_gets_a_wait();
+    check_gets_a_wait(fetches());
 }
 
 /* ---- lookups that time out ---- */
