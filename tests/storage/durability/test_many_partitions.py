@@ -270,16 +270,16 @@ def test_the_last_release_and_this_one_take_turns_after_kills(tmp_path):
 
 
 def cut_at_a_new_name(machine, count):
-    """Producers write until the journal has more than two files, and has had so many names. A recycled file gets a new one."""
-    places, names = [("t", partition) for partition in range(PARTITIONS)], set()
+    """Producers write until the journal has had so many further names. A recycled file gets a new one."""
+    places, names = [("t", partition) for partition in range(PARTITIONS)], set(journals(machine.server))
+    count += len(names)
     producers = [Producer(machine.server.bootstrap, places, machine.acknowledged, machine.random.randrange(1 << 30)) for _ in range(2)]
     for producer in producers:
         producer.start()
 
     def has_had_enough():
-        present = journals(machine.server)
-        names.update(present)
-        return len(names) >= count and len(present) > 2
+        names.update(journals(machine.server))
+        return len(names) >= count
 
     try:
         wait_until(has_had_enough, "the journal gets no new files", PATIENCE_S, pause=0.001)
@@ -298,8 +298,8 @@ def test_power_cuts_while_the_journal_grows_and_is_recycled(preload, tmp_path, s
         folder.mkdir()
         machine = Machine(preload, folder, seed)
         machine.boot()
-        Load(machine.server, machine.acknowledged)
-        cut_at_a_new_name(machine, machine.random.randint(MANY_FILES, 9))
+        Load(machine.server, machine.acknowledged).fill_many_files()
+        cut_at_a_new_name(machine, machine.random.randint(1, 5))
 
         machine.boot()
         with machine.server:
