@@ -53,6 +53,17 @@ def head_of(file):
         return stream.read(4096)
 
 
+def all_stored(iggy, topic):
+    """Begins again if a trim overtakes the read."""
+    while True:
+        first = offset_at(iggy, topic, EARLIEST)
+        try:
+            return fetch_all(iggy, topic, off=first, t=60)
+        except ValueError:
+            if offset_at(iggy, topic, EARLIEST) == first:
+                raise
+
+
 def start_bytes(gateways, check):
     """What Iggy sends to a new gateway without CLUSTER, until `check` has passed on it."""
     sizes = []
@@ -161,7 +172,7 @@ def test_the_offsets_of_a_deleted_topic_are_not_copied_forward():
         commit_rounds(one, busy, 1, range(750))
         wait_until(lambda: 0 < space(gateways, OFFSETS) <= SPACE_MAX)
         with contextlib.closing(Conn(gateways.server.bootstrap, timeout=60)) as iggy:
-            stored = fetch_all(iggy, "__kafka_offsets", off=offset_at(iggy, "__kafka_offsets", EARLIEST), t=60)
+            stored = all_stored(iggy, "__kafka_offsets")
         assert stored and not any(b"shortlived" in message.val for message in stored)
         assert commits(two, "g") == {("t", 0): 7}
 
