@@ -1,5 +1,7 @@
 #include "store/journal/journal_plan.h"
 
+#include <sys/param.h>
+
 #define FILE_FREE_SHARE 64 /* a file takes at most 1/64 of the free space, and all take as much as two */
 
 /* A start after a crash has each entry in memory. So a smaller one counts as this, to hasten the checkpoint. */
@@ -11,14 +13,6 @@ struct totals {
     int64_t closed_bytes; /* that are used */
     bool has_closed, has_idle_closed;
 };
-
-static int64_t lesser(int64_t a, int64_t b) {
-    return a < b ? a : b;
-}
-
-static int64_t greater(int64_t a, int64_t b) {
-    return a > b ? a : b;
-}
 
 static struct totals totals_of(const struct journal_plan *plan) {
     struct totals t = {0};
@@ -32,7 +26,7 @@ static struct totals totals_of(const struct journal_plan *plan) {
         if (f->state == JOURNAL_READY)
             t.ready_bytes += f->size_bytes;
         if (f->state == JOURNAL_CLOSED) {
-            t.closed_bytes += greater(f->used_bytes, (int64_t)f->entries_count * ENTRY_BYTES_MIN);
+            t.closed_bytes += MAX(f->used_bytes, (int64_t)f->entries_count * ENTRY_BYTES_MIN);
             t.has_closed = true;
             t.has_idle_closed |= f->idle_ms >= JOURNAL_IDLE_MS;
         }
@@ -43,11 +37,11 @@ static struct totals totals_of(const struct journal_plan *plan) {
 /* The journal's own bytes count as free, so that the result does not change when it grows or shrinks. */
 static int64_t allowed_bytes(const struct journal_plan *plan, const struct totals *t) {
     const int64_t share = FILE_FREE_SHARE / JOURNAL_FILES_MIN;
-    return plan->is_disk_full ? 0 : lesser(plan->free_bytes / share + t->bytes / share, JOURNAL_BYTES_MAX);
+    return plan->is_disk_full ? 0 : MIN(plan->free_bytes / share + t->bytes / share, JOURNAL_BYTES_MAX);
 }
 
 static int64_t wanted_bytes(const struct journal_plan *plan) {
-    return 2 * JOURNAL_PARTITION_BYTES * greater(plan->partitions_count, plan->last_partitions_count);
+    return 2 * JOURNAL_PARTITION_BYTES * MAX(plan->partitions_count, plan->last_partitions_count);
 }
 
 /* A new file about doubles a small journal, so it is there before the small files are full. A power of two. */
