@@ -13,7 +13,7 @@
 #define RANGE_BYTES_MAX ((int32_t)256 << 10)
 #define ROOM_BYTES_MIN  (JOURNAL_BLOCK_HEADER_BYTES + JOURNAL_ENTRY_HEADER_BYTES + RANGE_BYTES_MAX)
 
-/* Beyond so many written partitions, the syncs that replace a missing journal would delay its own creation. */
+/* With more written partitions, the journal is created at once: their own syncs would delay it later. */
 #define WRITTEN_COUNT_MANY 128
 
 /* ---- partitions ---- */

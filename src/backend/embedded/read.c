@@ -16,7 +16,7 @@
 #define LOOP_BYTES_MAX ((int64_t)1 << 20) /* that a loop copies and checks for one request */
 /* After this many partitions whose next batch did not fit, the response counts as full. */
 #define MISSES_MAX 4
-/* Of the topics with one hash, so many are compared. Clients choose the names, so a chain can be long. */
+/* The most topics that a search compares in one hash chain. Clients choose the names, so a chain can be long. */
 #define CHAIN_STEPS_MAX 8
 /* A smaller read takes too little time to be worth doing ahead. */
 #define AHEAD_BYTES_MIN ((int64_t)128 << 10)
@@ -388,7 +388,7 @@ static struct topic *read_predict(const struct read_state *state, struct predict
         .bytes_max = part->bytes_max < r->bytes_max ? part->bytes_max : r->bytes_max,
     };
 
-    /* Records that were read ahead could not fill a larger part. */
+    /* A read-ahead gets at most about LOOP_BYTES_MAX, which would leave a larger part short. */
     if (out->bytes_max > LOOP_BYTES_MAX)
         return NULL;
 

@@ -31,7 +31,7 @@ bool fresh_look_up(struct bridge_loop *l, struct fresh_lookup *lookup, op_fn *do
 /* Whether listings would serve this quiet topic now, if it got no wait at the server (D2-98). */
 bool listing_replaces_wait(struct bridge_loop *l, const struct topic_metadata *m);
 
-/* Whether a listing no longer stands for a request for this topic, if it serves so many (D2-96). */
+/* Whether this topic needs its own GetTopic again. quiet_count: the topics that listings serve (D2-96). */
 bool topic_is_due(const struct topic_metadata *m, int32_t quiet_count, int64_t now_ms);
 
 /* Until when the metadata are known to be true, with their counters; monotonic. */

@@ -24,7 +24,7 @@
 
 #define WAIT_BYTES_MAX ((int64_t)256 * 1024) /* of the answer to a wait */
 
-/* Each wait is repeated after LONG_WAIT_MS. Beyond so many in the gateway, a listing serves quiet topics. */
+/* The gateway's limit on waits for quiet topics, each renewed after LONG_WAIT_MS. A listing serves the rest. */
 #define QUIET_WAITS_MAX 720
 #define QUIET_AFTER_MS  ((int64_t)300000) /* without a new message */
 
