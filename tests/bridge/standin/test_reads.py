@@ -1,5 +1,6 @@
 """Fetches with several primaries, and with slow reads. Node 1 is the primary of partitions 0 and 3."""
 
+import itertools
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -60,22 +61,31 @@ def test_an_idle_consumer_costs_nothing_also_after_its_primaries_have_moved(clus
 
 @pytest.mark.parametrize("written", ["single", pytest.param(BEYOND_WAITS[-1], marks=pytest.mark.release)])
 def test_counters_replace_the_reads_of_quiet_topics_and_hide_no_record_if_they_lag(cluster, rig, tmp_path, written):
-    """D2-97, D2-99. The topic "single" has one replica, so each Fetch asks its primary."""
-    names = [*BEYOND_WAITS, "single"]
+    """D2-97, D2-99. A "single" topic has one replica, so each Fetch asks its primary."""
     create(rig.conn, BEYOND_WAITS)
-    rig.create("single", factor=1)
+    singles = (f"single-{number}" for number in itertools.count())
 
-    def is_cheap():
+    def cost(names):
         before = reads(cluster)
         assert not any(fetch_topics(rig.conn, names) for _ in range(3))
-        return 3 <= reads(cluster) - before < 20
+        return reads(cluster) - before
 
-    wait_until(is_cheap, "three Fetches that read one topic")
+    def single_without_a_wait():
+        """While the other topics are being read, a topic can win a wait and keep it. So each attempt has a new one."""
+        if cost(BEYOND_WAITS) >= 20:
+            return None
+
+        name = next(singles)
+        rig.create(name, factor=1)
+        return name if 3 <= cost([*BEYOND_WAITS, name]) < 20 else None
+
+    single = wait_until(single_without_a_wait, "three Fetches that read one topic")
+    written = single if written == "single" else written
 
     with Rig(cluster, tmp_path) as other:
         cluster.lag(cluster.leader())
         other.fill(0, topic=written)
-    wait_until(lambda: fetch_topics(rig.conn, names) == {written}, "the record")
+    wait_until(lambda: fetch_topics(rig.conn, [*BEYOND_WAITS, single]) == {written}, "the record")
 
 
 @pytest.mark.parametrize("how", ["stop", "hang"])
