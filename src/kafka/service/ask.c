@@ -41,7 +41,6 @@ void ask_on_loop(struct kafka *k, struct ask *a, ask_start_fn *run) {
 START(check)
 START(usage)
 START(groups)
-START(committed)
 START(topics)
 START(offsets)
 START(read)

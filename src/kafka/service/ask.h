@@ -24,7 +24,6 @@ struct ask {
         struct backend_check check;
         struct backend_usage usage;
         struct backend_groups groups;
-        struct backend_committed committed;
         struct backend_topics topics;
         struct backend_offsets offsets;
         struct backend_read read;
@@ -41,7 +40,7 @@ struct ask {
 void ask(struct kafka *k, struct ask *a, ask_start_fn *start);
 
 /* For the members of the union. */
-ask_start_fn ask_check, ask_usage, ask_groups, ask_committed, ask_topics, ask_offsets, ask_read, ask_login;
+ask_start_fn ask_check, ask_usage, ask_groups, ask_topics, ask_offsets, ask_read, ask_login;
 
 /* As ask, for a function that needs a loop but starts no call. */
 void ask_on_loop(struct kafka *k, struct ask *a, ask_start_fn *run);
