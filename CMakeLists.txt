@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.22...3.25)
-project(iggy-gateway-kafka VERSION 0.7.0 LANGUAGES C CXX)
+project(iggy-gateway-kafka VERSION 0.8.0 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_EXTENSIONS ON) # _GNU_SOURCE and __VA_OPT__

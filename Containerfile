@@ -56,7 +56,7 @@ RUN [ ! -w /bin ] || { ln -sf bash /bin/sh; cp -P /usr/local/bin/kafka-* /usr/bi
 # A label cannot read CMakeLists.txt, so test_conventions.py and tools/release compare the two versions.
 LABEL org.opencontainers.image.title="iggy-gateway-kafka" \
     org.opencontainers.image.description="A Kafka-compatible broker that stores records on the local disk or in Apache Iggy" \
-    org.opencontainers.image.version="0.7.0" \
+    org.opencontainers.image.version="0.8.0" \
     org.opencontainers.image.licenses="Apache-2.0"
 
 # Kubernetes needs a number to check runAsNonRoot.

@@ -91,7 +91,7 @@ spec:
               app.kubernetes.io/name: iggy-gateway-kafka
       containers:
         - name: gateway
-          image: "localhost/iggy-gateway-kafka:0.7.0"
+          image: "localhost/iggy-gateway-kafka:0.8.0"
           env:
             - name: POD
               valueFrom:

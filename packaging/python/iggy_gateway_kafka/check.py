@@ -35,7 +35,7 @@ try:
 except ImportError:
     kafka = None
 
-NAME, VERSION = "iggy-gateway-kafka-check", "0.7.0"
+NAME, VERSION = "iggy-gateway-kafka-check", "0.8.0"
 PASSED, FAILED, USAGE, INCOMPLETE = range(4)
 STATUSES = """exit status:
   0  all checks that ran have passed
