@@ -172,6 +172,7 @@ SYNCED_SERVICES = services("services with syncs", (*SLOW_WRITERS, "bridge-sync")
 HIGHEST_RATE = Row("services, highest rate", "highest_rate", ("kafka-sync", *WITH_NOSYNC, "bridge-sync"), unit="records/s")
 
 PERF_WRITE, PERF_SLOW_DISK, PERF_READ = perf_test(12, unsynced_write=1.2, bridge_write=0.9, bridge_read=0.6)
+PERF_WRITE = replace(PERF_WRITE, servers=(*WRITERS, "bridge-sync"))  # the README has it in all pairs of guarantees
 PERF_LONG = Row("perf-test, write of 3 GB", "perf_write", WRITERS, (unsynced(1.2), at_least(1)), partitions=12,
                 records=3_000_000)
 PERF_ZSTD = Row("perf-test, write with zstd", "perf_write", WRITERS, (unsynced(1.1),), partitions=12, codec="zstd")
