@@ -26,6 +26,7 @@ CLEAN = {
     "src/net/heap.h": '#include "base/base.h"\n',
     "tests/x_test.py": "# rule D1-7\n",
     "docs/internals/BEHAVIOUR.md": "| A-1 | the first rule |\n\n- **D1-7** the second\n",
+    "docs/internals/ARCHITECTURE.md": "## Folders\n```\nsrc\n```\n## Layers\n```\nnet   wire\nbase\n```\nText.\n",
     ".clang-format": (TOOLS.parent / ".clang-format").read_text(encoding="utf-8"),
 }
 LONG_BODY = "    x++;\n" * 60
@@ -146,6 +147,21 @@ class Checks(unittest.TestCase):
     def test_layers_refuses_libuv_outside_net(self):
         self.plant("src/wire/x.c", "#include <uv.h>\n")
         self.fails("check_layers", "src/wire/x.c:1: libuv")
+
+    def test_layers_refuses_a_picture_that_differs_from_the_rows(self) -> None:
+        page = "docs/internals/ARCHITECTURE.md"
+        for picture, fault in (
+            ("net\nbase", "lacks wire"),
+            ("net wire import\nbase", "has import, which is no top folder"),
+            ("net\nwire base", "must have wire above base"),
+            ("net\nbase\nwire", "must have wire above base"),
+        ):
+            self.plant(page, f"## Layers\n```\n{picture}\n```\n")
+            self.fails("check_layers", f"{page}: the picture {fault}")
+
+    def test_layers_counts_a_subfolder_for_its_top_folder_in_the_picture(self) -> None:
+        self.plant("src/LAYERS", CLEAN["src/LAYERS"] + "net/deep   wire   -\n")
+        self.fails("check_layers", "the picture must have net above wire")
 
     def test_names_refuses_a_second_definition_and_prints_both_places(self):
         self.plant("src/net/x.c", "struct pair {\n    int a;\n};\nconst int limit = 1;\n\nint one(int x) {\n    return x;\n}\n")
