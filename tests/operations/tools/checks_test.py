@@ -233,6 +233,16 @@ class Checks(unittest.TestCase):
         self.assertNotIn("KIP", self.outcome("check_rules")[1])
         self.assertNotIn("-32", self.outcome("check_rules")[1])
 
+    def test_rules_refuses_a_rule_number_in_the_manual(self) -> None:
+        self.plant("docs/internals/X.md", "As D1-7 says.\n")
+
+        for page in ("README.md", "docs/X.md", "docs/reference/X.md"):
+            self.plant(page, "# X\nAs D1-7 says.\n")
+            self.fails("check_rules", f"{page}:2: keep the rule number D1-7 out of the manual")
+
+            self.plant(page, "KIP-848, UTF-8, SCRAM-SHA-256 and P-256\n")
+            self.passes("check_rules")
+
     def test_rules_refuses_references_that_lead_nowhere(self):
         for reference in ("Spec " "A." "1", "spec " "B", "X-" "5", "D." "2"):
             for path in ("src/net/x.h", "docs/X.md"):
