@@ -109,7 +109,7 @@ SETTINGS = {
 }
 USUAL = {"power-cut": "franz-go", "restore": "sarama", "repair": "kafkajs", "gateway-0.11": "librdkafka-current"}
 
-# With protocol 0.12, Iggy refuses the gap for good, as Kafka does. Other libraries then fail (docs/KNOWN_ISSUES.md).
+# With protocol 0.12, Iggy refuses the gap for good, as Kafka does. Other libraries then fail (docs/CLIENTS.md).
 RENUMBERING = ("java", "franz-go", "platformatic")
 CASES = [
     pytest.param(setting, library, marks=[] if USUAL.get(setting) == library else [pytest.mark.release])
