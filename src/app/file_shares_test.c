@@ -28,7 +28,7 @@ TEST(a_small_limit_on_open_files_gives_a_listener_64_connections_or_its_maximum)
     CHECK_EQ(file_shares_of(300, 8, 1, 10).iggy_connections, 10);
 }
 
-/* The advice in docs/OPERATING.md. */
+/* The advice in docs/reference/SETTINGS.md. */
 TEST(the_advised_limit_on_open_files_is_enough_for_12000_partitions) {
     CHECK_EQ(file_shares_of(4 * 12000, 8, 1, 10000).partitions, 10000);
     CHECK_EQ(file_shares_of(12000 + 4 * 10000 + 256, 8, 3, 10000).partitions, 12000);
