@@ -18,7 +18,7 @@ The goal is {P99_MS_MAX}/{LONGEST_MS_MAX}, or no more than on Kafka. CPU is in p
 percentage of the time in which some task waited. The neighbour's rate and these shares are means of the rounds.
 A ratio to an old program compares runs of the same round: below 1 is better, except for the rate."""
 
-COLUMNS = ("neighbour", "server", "p99 ms", "longest ms", "worst", "goal", "controls' p99 ms", "neighbour's rate")
+COLUMNS = ("neighbour", "server", "p99 ms", "longest ms", "worst", "controls' p99 ms", "neighbour's rate")
 ABSENT = "has no such neighbour"
 
 
@@ -103,9 +103,8 @@ def summary(results: Results) -> str:
 def server_cells(result: Result, server: str) -> list[str]:
     worst, figures = worst_of(result, server), figures_of(result, server)
     slowest = max(figures, key=lambda operation: figures[operation].p99_ms)
-    goal = verdict(result, server).replace("MISSED", "**missed**")
 
-    return [server, f"{worst.p99_ms:,.0f}", f"{worst.longest_ms:,.0f}", joined(slowest, failed_remark(result, server)), goal,
+    return [server, f"{worst.p99_ms:,.0f}", f"{worst.longest_ms:,.0f}", joined(slowest, failed_remark(result, server)),
             controls_text(result, server), rate(result, server)]
 
 
@@ -113,7 +112,7 @@ def markdown(results: Results) -> str:
     table = [list(COLUMNS), ["---"] * len(COLUMNS)]
     for result in results.rows:
         lines = [server_cells(result, server) for server in result.runs]
-        lines += [[server, "", "", "", "**the run has failed**", "", ""] for server in result.failures]
+        lines += [[server, "", "", "**the run has failed**", "", ""] for server in result.failures]
         table += [["" if number else result.title, *cells] for number, cells in enumerate(lines)]
 
     assert all(len(cells) == len(COLUMNS) for cells in table)

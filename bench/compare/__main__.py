@@ -3,7 +3,7 @@
 import argparse
 import sys
 
-from headline import report
+from headline import page, report
 
 from .command import Call, Views, main
 from .loads import Loads
@@ -16,7 +16,7 @@ from .servers import Servers
 
 # Rounds, seconds of a run, and seconds of Kafka's warm-up.
 FULL, QUICK = (4, 1.0, 90), (2, 0.3, 40)
-VIEWS = Views(report.LEGEND, report.row_text, report.markdown, None, report.summary)
+VIEWS = Views(report.LEGEND, report.row_text, page.markdown, None, report.summary)
 
 
 def measure(options: argparse.Namespace) -> Results:

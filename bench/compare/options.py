@@ -28,7 +28,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--old", metavar="PROGRAM", help="an earlier build, which runs as old-log and old-bridge; also for --cutover")
     group.add_argument("--json", metavar="FILE", help="save all runs")
     group.add_argument("--markdown", metavar="FILE", help="write the tables for bench/README.md")
-    group.add_argument("--chart", metavar="FILE", help="--headline: draw the ratios to Kafka as SVG")
+    group.add_argument("--chart", metavar="FILE", help="--headline: draw the figures of the README as SVG")
     group.add_argument("--from", dest="saved", nargs="+", metavar="FILE",
                        help="show the runs that --json saved, and measure nothing; a later file replaces rows")
 

@@ -9,6 +9,6 @@ spread          the course of a run in which many producers write to thousands o
 jvm             the process of Clients.java or Tools.java
 costs           CPU time, memory and disk bytes of a run
 guarantees      which servers promise the same, in these rows and in the short ones
-report          text and Markdown, also of the short rows
+report          text for a terminal, also of the short rows; page has the Markdown
 chart           what the chart of the README shows; picture draws it
 """

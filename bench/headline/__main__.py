@@ -12,7 +12,7 @@ from compare.processes import clean_end
 from compare.results import Result, Results
 from compare.rounds import FAILURES
 
-from . import report
+from . import page, report
 from .chart import chart
 from .loads import Loads
 from .rows import ROWS, Row
@@ -21,7 +21,7 @@ from .sites import Sites
 # Seconds of a run, seconds of the warm-up, and the number of services.
 FULL, QUICK = (60, 30, 500), (2, 2, 50)
 QUICK_RECORDS_MAX = 20_000  # of a row with a fixed size
-VIEWS = Views(report.LEGEND, report.row_text, report.markdown, chart, report.summary)
+VIEWS = Views(report.LEGEND, report.row_text, page.markdown, chart, report.summary)
 
 
 def measure_row(loads: Loads, row: Row, names: list[str], repeats: int, seconds: float) -> Result:

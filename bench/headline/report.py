@@ -1,11 +1,11 @@
-"""The headline rows and the short ones, as text for a terminal and as Markdown for bench/README.md."""
+"""The headline rows and the short ones, as text for a terminal."""
 
 from collections import Counter
 from collections.abc import Callable
 
 from compare.method import VERDICTS, Spread
 from compare.results import Result, Results
-from compare.rows import MEMORY_MB_MAX, START
+from compare.rows import MEMORY_MB_MAX
 
 from .guarantees import WITH_ACKS_ALL, equal_peer, waits_for_disk
 from .rows import ROWS
@@ -37,12 +37,16 @@ def amount(result: Result, server: str) -> str:
     return f"{number(result.median(server))} {result.unit.split()[-1]}"
 
 
-def lag_text(result: Result, server: str, peer: str, briefly: bool = False) -> str:
+def figure_text(result: Result, server: str) -> str:
+    return " ".join([*result.unit.split()[:-1], amount(result, server)])
+
+
+def lag_text(result: Result, server: str, peer: str) -> str:
     """Stands in place of the ratio if one of the two servers did not keep up. Otherwise it is empty."""
     if behind := result.rounds_behind(server):
         rounds = len(result.runs_of(server))
-        return "did not keep up" + f" in {behind} of {rounds} rounds" * (behind < rounds and not briefly)
-    name = "Kafka" if briefly or peer == "kafka" else peer
+        return "did not keep up" + f" in {behind} of {rounds} rounds" * (behind < rounds)
+    name = "Kafka" if peer == "kafka" else peer
     return f"{name} did not keep up" if server in result.runs and result.rounds_behind(peer) else ""
 
 
@@ -81,9 +85,8 @@ def cells(result: Result, server: str) -> list[str]:
     cpu = [number(spread.median) if (spread := result.own(server, field)) else "" for field in ("cpu_us", "iggy_cpu_us")]
     cpu.append(more.pop("clients CPU", ""))
 
-    figure = " ".join([*result.unit.split()[:-1], amount(result, server)])
     also = ", ".join(f"{label} {value}" for label, value in more.items())
-    return [name, figure, equal, unequal, *cpu, f"{result.memory_mb(server):,.0f}", also]
+    return [name, figure_text(result, server), equal, unequal, *cpu, f"{result.memory_mb(server):,.0f}", also]
 
 
 def filled_columns(head: list[str], lines: list[list[str]]) -> list[list[str]]:
@@ -131,40 +134,3 @@ def summary(results: Results) -> str:
             above = [f"{row.title} ({mb:.0f} MB)" for row in results.rows if (mb := row.memory_mb(server)) > most]
             lines.append(f"At most {most} MB for {server}: {'MISSED in ' + '; '.join(above) if above else 'met'}.")
     return "\n".join(lines) + "\n"
-
-
-# ---- Markdown ----
-
-
-def table(head: list[str], lines: list[list[str]]) -> str:
-    head, *lines = filled_columns(head, lines)
-    return "".join(f"| {' | '.join(line)} |\n" for line in (head, ["---"] * len(head), *lines)) if lines else ""
-
-
-def size_table(results: Results) -> str:
-    start = next((row for row in results.rows if row.title == START.title), Result(START.title, START.unit))
-
-    def line(server: str, peak_mb: float) -> list[str]:
-        idle = [start.median(server), start.memory_mb(server)] if server in start.servers() else []
-        return [server, *([f"{value:,.0f}" for value in idle] or ["", ""]), f"{peak_mb:,.0f}"]
-
-    peaks = peaks_mb(results)
-    servers = [server for server in ("kafka", *MEMORY_MB_MAX) if server in peaks]
-    return table(["server", "start, ms", "idle, MB", "peak, MB"], [line(server, peaks[server]) for server in servers])
-
-
-def markdown(results: Results) -> str:
-    """Leaves out old-log and old-bridge, so that all figures are of one commit."""
-    places = {row.title: place for place, row in enumerate(ROWS)}  # joined files can have another order
-
-    lines = []
-    for result in sorted(results.rows, key=lambda result: places.get(result.title, 0)):
-        if result.title != START.title:
-            servers = [name for name in result.runs | result.failures if not name.startswith("old-")]
-            lines += [[result.title * (server == servers[0]), *cells(result, server)] for server in servers]
-
-    about = results.about | {"command": f"`{results.about['command']}`"}
-    sizes = size_table(results)
-    parts = ["".join(f"- {key}: {value}\n" for key, value in about.items()), table(["row", *HEAD], lines),
-             sizes and "### Size and start\n", sizes]
-    return "\n".join(filter(None, parts))
