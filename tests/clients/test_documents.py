@@ -246,6 +246,15 @@ def test_only_examples_of_other_clients_need_java_or_kcat():
                      ("docs/SECURITY.md", "kafka-console-consumer.sh")]
 
 
+def test_the_table_of_the_readme_has_the_figures_of_its_chart_and_of_the_benchmark():
+    readme, chart, results = (pathlib.Path(REPOSITORY, name).read_text() for name in ("README.md", "docs/speed.svg", "bench/README.md"))
+    table = re.search(r"^\| \| Apache Kafka.*\n.*\n((?:\|.*\n)+)", readme, re.M)[1]
+    rows = [line.strip("| ").split(" | ") for line in table.splitlines()]
+
+    assert [cell for row in rows for cell in row] == re.findall(r'<text class="(?:label|figure)".*?>(.*?)<', chart)
+    assert [figure for row in rows for figure in row[1:] if f" {figure}" not in results] == []
+
+
 def test_the_broker_settings_that_are_said_to_keep_their_names_do():
     text = pathlib.Path(REPOSITORY, "docs/reference/SETTINGS.md").read_text()
     names = re.findall(r"`([a-z.]+)`", re.search(r"keep their names.*?\n\n", text, re.S)[0])
