@@ -18,7 +18,7 @@ from tests.support.kwire import Conn, batch, fetch_all, mktopic, perr, produce, 
 from tests.support.permissions import error
 
 RELEASE = "9b780aa"
-CLUSTER_RELEASES = ("2d23a3d", "8c11f9c", "0.4.0", "0.5.0", "0.6.0", "0.7.0")  # with a cluster log and a settings log
+CLUSTER_RELEASES = ("2d23a3d", "8c11f9c", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0")  # with a cluster log and a settings log
 RECORDING = ROOT / "tests" / "golden" / "released-bridge"
 NO_EXPIRY = {"OFFSETS_RETENTION_MINUTES": 2**31 - 1}  # a recording gets old
 

@@ -87,6 +87,7 @@ OVERRIDES = {
         {"IDLE_TIMEOUT_SECS": "-1"},
     ],
     "0.7.0": [{}, TLS, SASL, MTLS | SASL],
+    "0.8.0": [{}, TLS, SASL, MTLS | SASL],
 }
 
 
