@@ -1,4 +1,4 @@
-"""`bench/run` without a mode: starts Apache Kafka and our servers, and compares them (../README.md).
+"""`bench/run` without a mode: starts Apache Kafka and our servers, and compares them (README.md).
 
 options, rows   what is measured, and the goals
 servers, loads  the processes on both sides; followers are the consumers of the light loads

@@ -54,7 +54,7 @@ def size_table(results: Results) -> str:
 
     peaks = peaks_mb(results)
     servers = [server for server in ("kafka", *MEMORY_MB_MAX) if server in peaks]
-    return table(["server", "start", "idle memory", "peak memory in all rows"], [line(server, peaks[server]) for server in servers])
+    return table(["server", "start", "idle memory", "peak memory in these rows"], [line(server, peaks[server]) for server in servers])
 
 
 def markdown(results: Results) -> str:

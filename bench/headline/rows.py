@@ -124,7 +124,7 @@ def perf_test(partitions: int, unsynced_write: float, bridge_write: float, bridg
 
 
 def simulated(partitions: int) -> tuple[Row, ...]:
-    """Kafka has no part, so that no simulated figure gets into the chart."""
+    """Kafka has no part, because these rows do not predict the rate of a real Iggy."""
 
     def row(kind: str, *goals: Goal) -> Row:
         return Row(perf_title(f"simulated Iggy 0.10, {kind}", partitions), "perf_write", BRIDGES, goals,
