@@ -26,6 +26,7 @@ endif()
 install(FILES README.md CHANGELOG.md SECURITY.md DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT pages)
 install(DIRECTORY docs contrib DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT pages)
 install(FILES bench/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/bench COMPONENT pages)
+install(FILES bench/compare/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/bench/compare COMPONENT pages)
 install(CODE "set(manual_dir \"${CMAKE_INSTALL_DOCDIR}\")" COMPONENT pages)
 install(SCRIPT cmake/source_links.cmake COMPONENT pages)
 
