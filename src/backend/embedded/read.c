@@ -388,7 +388,7 @@ static struct topic *read_predict(const struct read_state *state, struct predict
         .bytes_max = part->bytes_max < r->bytes_max ? part->bytes_max : r->bytes_max,
     };
 
-    /* A read-ahead gets at most about LOOP_BYTES_MAX, which would leave a larger part short. */
+    /* Read-ahead stops at about LOOP_BYTES_MAX, so it cannot serve a Fetch that allows more bytes. */
     if (out->bytes_max > LOOP_BYTES_MAX)
         return NULL;
 
