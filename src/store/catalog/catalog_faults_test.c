@@ -248,6 +248,44 @@ TEST(a_crash_between_a_commit_and_its_witness_is_no_damage) {
     moment_release(&m);
 }
 
+static void tear_witness(int64_t changes_count, size_t written, uint8_t out[CATALOG_WITNESS_BYTES]) {
+    uint8_t after[CATALOG_WITNESS_BYTES];
+    catalog_witness_encode(changes_count - 1, out);
+    catalog_witness_encode(changes_count, after);
+    memcpy(out, after, written);
+}
+
+/* Saves of members do not sync the witness, so the torn write need not be the last one. */
+TEST(a_torn_witness_is_no_damage_if_the_catalog_has_its_change) {
+    const char *dir = log_dir();
+    struct moment m = history(dir, true);
+    struct file_image *witness = &m.files[AT_WITNESS];
+    const int64_t count = catalog_witness_decode(witness->bytes, witness->len);
+
+    for (int64_t torn = count - 2; torn <= count + 1; torn++) {
+        tear_witness(torn, 12, witness->bytes);
+        CHECK_EQ(start_on(&m, dir) == NULL, torn <= count);
+    }
+    moment_release(&m);
+}
+
+TEST(a_witness_can_be_torn_at_each_byte_and_inside_a_carry) {
+    static const int64_t counts[] = {1, 7, 0x100, 0x2300, 0x10000, 0x500000000};
+    uint8_t content[CATALOG_WITNESS_BYTES];
+
+    for (size_t i = 0; i < sizeof counts / sizeof *counts; i++) {
+        for (size_t written = 0; written <= sizeof content; written++) {
+            tear_witness(counts[i], written, content);
+            if (catalog_witness_decode(content, sizeof content) >= 0)
+                continue;
+
+            CHECK(catalog_witness_is_torn(content, sizeof content, counts[i]));
+            CHECK(catalog_witness_is_torn(content, sizeof content, counts[i] + 300));
+            CHECK(!catalog_witness_is_torn(content, sizeof content, counts[i] - 1));
+        }
+    }
+}
+
 TEST(an_older_copy_of_the_catalog_starts_only_with_consent_which_counts_once) {
     const char *dir = log_dir();
     struct moment old = history(dir, false);

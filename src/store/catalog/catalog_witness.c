@@ -28,15 +28,28 @@ int64_t catalog_witness_decode(const uint8_t *content, size_t size) {
     return memcmp(content, expected, sizeof expected) == 0 ? changes_count : -1;
 }
 
-bool catalog_witness_is_torn(const uint8_t *content, size_t size, int64_t changes_count) {
+static bool is_torn_write(const uint8_t content[CATALOG_WITNESS_BYTES], int64_t changes_count) {
     uint8_t before[CATALOG_WITNESS_BYTES], after[CATALOG_WITNESS_BYTES];
-    if (size != CATALOG_WITNESS_BYTES || changes_count < 1)
-        return false;
     catalog_witness_encode(changes_count - 1, before);
     catalog_witness_encode(changes_count, after);
 
     size_t written = 0;
-    while (written < size && content[written] == after[written])
+    while (written < sizeof after && content[written] == after[written])
         written++;
-    return memcmp(content + written, before + written, size - written) == 0;
+    return memcmp(content + written, before + written, sizeof before - written) == 0;
+}
+
+bool catalog_witness_is_torn(const uint8_t *content, size_t size, int64_t changes_count) {
+    if (size != CATALOG_WITNESS_BYTES || changes_count < 1)
+        return false;
+
+    /* The content has the written number, unless it lacks a carry into its first old byte. */
+    const uint64_t number = le_get64(content + AT_COUNT);
+    for (uint64_t carry = 1; carry != 0;) {
+        carry <<= 8; /* 0 in the last round */
+        const uint64_t written = number + carry;
+        if (written >= 1 && written <= (uint64_t)changes_count && is_torn_write(content, (int64_t)written))
+            return true;
+    }
+    return false;
 }

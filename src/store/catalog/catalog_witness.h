@@ -15,6 +15,9 @@ void catalog_witness_encode(int64_t changes_count, uint8_t out[CATALOG_WITNESS_B
 /* The number of changes. -1: the content is damaged. */
 int64_t catalog_witness_decode(const uint8_t *content, size_t size);
 
-/* Whether a write of this number over the one before it, which has failed midway, leaves this content. */
+/*
+ * Whether a write of a number over the one before it, which has ended midway, leaves this content. That may be
+ * any number up to changes_count, because several writes can follow each other without a sync.
+ */
 bool catalog_witness_is_torn(const uint8_t *content, size_t size, int64_t changes_count);
 #endif
