@@ -366,6 +366,12 @@ def test_a_directory_or_backup_of_an_earlier_program_is_restored_and_replaced_wh
     old = unpacked(sample, tmp_path) / end
     check_is_restored(sample, old, data)
 
+    # A backup with a list is no target, until a broker has used it.
+    if sample == "backup-2":
+        assert "a backup that no broker has used" in fails(old, "restore", backup)
+        with folder.server_on(old):
+            pass
+
     before = contents(old)
     succeeds(old, "restore", backup)
     (kept,) = kept_in(old)
