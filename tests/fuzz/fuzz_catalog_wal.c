@@ -13,6 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
 
     ASSERT_ALWAYS(catalog_witness_decode(data, size) >= -1);
     ASSERT_ALWAYS(!catalog_witness_is_torn(data, size, 1) || size == CATALOG_WITNESS_BYTES);
+    ASSERT_ALWAYS(catalog_witness_is_torn(data, size, INT64_MAX) || !catalog_witness_is_torn(data, size, 1));
 
     bool is_damaged = false;
     const enum status st = catalog_wal_apply(&wal, &db, &is_damaged);

@@ -264,13 +264,14 @@ TEST(a_torn_witness_is_no_damage_if_the_catalog_has_its_change) {
 
     for (int64_t torn = count - 2; torn <= count + 1; torn++) {
         tear_witness(torn, 12, witness->bytes);
-        CHECK_EQ(start_on(&m, dir) == NULL, torn <= count);
+        const char *text = start_on(&m, dir);
+        CHECK(torn <= count ? !text : text && strstr(text, "catalog.witness is damaged"));
     }
     moment_release(&m);
 }
 
 TEST(a_witness_can_be_torn_at_each_byte_and_inside_a_carry) {
-    static const int64_t counts[] = {1, 7, 0x100, 0x2300, 0x10000, 0x500000000};
+    static const int64_t counts[] = {1, 7, 0x100, 0x2300, 0x10000, 0x500000000, (int64_t)1 << 56};
     uint8_t content[CATALOG_WITNESS_BYTES];
 
     for (size_t i = 0; i < sizeof counts / sizeof *counts; i++) {

@@ -8,7 +8,7 @@
 #include "base/base.h"
 
 #define CATALOG_WITNESS_FILE  "catalog.witness"
-#define CATALOG_WITNESS_BYTES 24 /* within one sector, so that a write in place is atomic */
+#define CATALOG_WITNESS_BYTES 24 /* within one sector, which most disks write whole */
 
 void catalog_witness_encode(int64_t changes_count, uint8_t out[CATALOG_WITNESS_BYTES]);
 
