@@ -312,7 +312,7 @@ void side_report_failure(const struct import_side *s) {
         str_begins_with(setting_value(s->properties, STR("sasl.mechanisms")), STR("SCRAM"));
     if (uses_scram && rd_kafka_version() < VERSION_WITH_SCRAM)
         report_note("librdkafka %s cannot log in to a recent Apache Kafka with SCRAM, even with the right "
-                    "password. Only if the broker is Apache's, use version 2.6.1 or newer: "
+                    "password. If the broker is Apache Kafka, use version 2.6.1 or newer: "
                     "LD_PRELOAD=/path/librdkafka.so.1",
                     rd_kafka_version_str());
 }
