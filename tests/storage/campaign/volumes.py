@@ -29,6 +29,15 @@ def run(*words):
     assert done.returncode == 0, f"{words}: {done.stderr}"
 
 
+def remount(image, path):
+    """Another test's mount namespace can have a copy of the mount, and `mount` would then reuse the file system as it is.
+    Removing the mount point ends all copies."""
+    run("umount", path)
+    os.rmdir(path)
+    os.mkdir(path)
+    run("mount", "-o", "loop", image, path)
+
+
 def read(path):
     return path.read_bytes() if path.exists() else b""
 
@@ -338,8 +347,7 @@ class Real:
         return True
 
     def remount(self):
-        run("umount", self.path)
-        run("mount", "-o", "loop", self.image, self.path)
+        remount(self.image, self.path)
 
     def cut_power(self, _random):
         with suppress(OSError):  # it may have shut itself down

@@ -12,6 +12,7 @@ import subprocess
 import pytest
 
 from tests.operations.commands.inspection import fails, run, succeeds
+from tests.storage.campaign.volumes import SHUTDOWN, WITHOUT_LOG_FLUSH, remount
 from tests.storage.durability.load import PATIENCE_S
 from tests.storage.durability.test_disk import ends_badly
 from tests.storage.errors.disks import NOBODY, ext4
@@ -22,7 +23,6 @@ from tests.support.peers import need_packages
 
 CALLS = "openat,pwritev,renameat,renameat2,unlinkat,mkdirat,mkdir,rmdir,fchown,fchmod,utimensat,fsync,fdatasync"
 COMMIT = r'renameat2?\(.*"restore.partial", .*"unfinished-restore"'
-EXT4_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2
 RELEASE_0_7_0 = "18bf62dd"
 
 Step = collections.namedtuple("Step", "call nth line is_committed")
@@ -225,10 +225,9 @@ def test_after_a_power_cut_on_ext4_a_start_serves_one_state(states, backup, tmp_
                 succeeds(data, "restore", backup)
 
             descriptor = os.open(disk.path, os.O_RDONLY)
-            fcntl.ioctl(descriptor, EXT4_SHUTDOWN, struct.pack("I", WITHOUT_FLUSH))
+            fcntl.ioctl(descriptor, SHUTDOWN, struct.pack("I", WITHOUT_LOG_FLUSH))
             os.close(descriptor)
-            subprocess.run(["umount", disk.path], check=True)
-            subprocess.run(["mount", "-o", "loop", disk.image, disk.path], check=True)
+            remount(disk.image, disk.path)
 
             seen.append(served(data))
             assert seen[-1] in (LATEST, SAVED), step
