@@ -47,7 +47,7 @@ enum status store_refuse(struct store_error *error, enum status st, const char *
 
 enum status refuse_folder(struct store *s, struct store_error *error, enum status st, const char *doing) {
     return store_refuse(error, st == ST_NOT_FOUND ? ST_IO : st, "%s: %s: %s", s->data_dir, doing,
-                        status_text(st));
+                        store_cause(st));
 }
 
 uint64_t store_boot_hash(void) {

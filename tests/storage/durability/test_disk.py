@@ -66,6 +66,11 @@ def test_a_second_process_on_the_same_folder_ends_with_a_clear_line(tmp_path):
         create(first.bootstrap, "still-works", 1)
 
 
+def test_a_refused_start_names_the_error_of_the_system(tmp_path):
+    (tmp_path / "data/lock").mkdir(parents=True)
+    assert "can't write its lock file: Is a directory" in ends_badly(deployment("embedded", tmp_path))
+
+
 def test_a_data_folder_that_is_a_file_ends_with_a_clear_line(tmp_path):
     (tmp_path / "data").write_text("not a folder")
     log = ends_badly(deployment("embedded", tmp_path))
