@@ -88,9 +88,11 @@ def test_the_wheel_serves_a_record_without_a_compiler(wheel, debian):
         /venv/bin/iggy-gateway-kafka topics --create --topic orders
         echo tea | kcat -b 127.0.0.1:9093 -P -t orders
         kcat -b 127.0.0.1:9093 -C -t orders -o beginning -e
+        echo milk | /venv/bin/iggy-gateway-kafka produce --topic orders
+        /venv/bin/iggy-gateway-kafka consume --topic orders --from-beginning --max-messages 2
         kill $!
         wait $!""")
-    assert served.stdout == "Created topic orders.\ntea\n"
+    assert served.stdout == "Created topic orders.\ntea\ntea\nmilk\n"
     assert curl_of(debian, "/venv/bin/iggy-gateway-kafka").startswith("/venv/")
 
     count = write_examples(debian.path / "srv")
