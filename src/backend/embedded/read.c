@@ -388,7 +388,7 @@ static struct topic *read_predict(const struct read_state *state, struct predict
         .bytes_max = part->bytes_max < r->bytes_max ? part->bytes_max : r->bytes_max,
     };
 
-    /* Read-ahead stops at about LOOP_BYTES_MAX, so it cannot serve a Fetch that allows more bytes. */
+    /* Read-ahead fetches about 1 MiB at most, so skip it if the client asks for more of this partition. */
     if (out->bytes_max > LOOP_BYTES_MAX)
         return NULL;
 

@@ -43,7 +43,10 @@ bool catalog_witness_is_torn(const uint8_t *content, size_t size, int64_t change
     if (size != CATALOG_WITNESS_BYTES || changes_count < 1)
         return false;
 
-    /* The content has the written number, unless it lacks a carry into its first old byte. */
+    /*
+     * A tear inside the number field can lose a carry: 0x100 torn over 0x0ff reads as 0x000. So try the field's
+     * value plus a carry into each byte, and the value itself.
+     */
     const uint64_t number = le_get64(content + AT_COUNT);
     for (uint64_t carry = 1; carry != 0;) {
         carry <<= 8; /* 0 in the last round */

@@ -16,8 +16,8 @@ void catalog_witness_encode(int64_t changes_count, uint8_t out[CATALOG_WITNESS_B
 int64_t catalog_witness_decode(const uint8_t *content, size_t size);
 
 /*
- * Whether a write of a number over the one before it, which has ended midway, leaves this content. That may be
- * any number up to changes_count, because several writes can follow each other without a sync.
+ * Whether the content is a torn write: the first bytes of the witness for n, and the rest of that for n - 1.
+ * n can be any number up to changes_count, because several writes can follow each other without a sync.
  */
 bool catalog_witness_is_torn(const uint8_t *content, size_t size, int64_t changes_count);
 #endif
