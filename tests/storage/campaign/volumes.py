@@ -29,6 +29,15 @@ def run(*words):
     assert done.returncode == 0, f"{words}: {done.stderr}"
 
 
+def shut_down(path):
+    """Stops the file system without a flush of its journal, as a power cut does."""
+    folder = os.open(path, os.O_RDONLY)
+    try:
+        fcntl.ioctl(folder, SHUTDOWN, struct.pack("I", WITHOUT_LOG_FLUSH))
+    finally:
+        os.close(folder)
+
+
 def remount(image, path):
     """Another test's mount namespace can have a copy of the mount, and `mount` would then reuse the file system as it is.
     Removing the mount point ends all copies."""
@@ -351,11 +360,7 @@ class Real:
 
     def cut_power(self, _random):
         with suppress(OSError):  # it may have shut itself down
-            folder = os.open(self.path, os.O_RDONLY)
-            try:
-                fcntl.ioctl(folder, SHUTDOWN, struct.pack("I", WITHOUT_LOG_FLUSH))
-            finally:
-                os.close(folder)
+            shut_down(self.path)
         self.remount()
 
 

@@ -5,9 +5,7 @@ After a failed sync Linux keeps the pages as clean ones: a later sync succeeds, 
 
 import contextlib
 import errno
-import fcntl
 import os
-import struct
 from pathlib import Path
 
 import pytest
@@ -198,9 +196,7 @@ def test_members_join_again_after_their_file_system_was_shut_down(start, volume,
     server = start(disk)
     member, _ = read_unsynced_records(server)
 
-    folder = os.open(disk.path, os.O_RDONLY)
-    fcntl.ioctl(folder, volumes.SHUTDOWN, struct.pack("I", volumes.WITHOUT_LOG_FLUSH))
-    os.close(folder)
+    volumes.shut_down(disk.path)
     getattr(server, end)()
     disk.remount()
 

@@ -1,18 +1,16 @@
 """`restore` leaves the old or the new state, whichever of its file operations is the last one. strace ends it."""
 
 import collections
-import fcntl
 import os
 import re
 import shutil
 import signal
-import struct
 import subprocess
 
 import pytest
 
 from tests.operations.commands.inspection import fails, run, succeeds
-from tests.storage.campaign.volumes import SHUTDOWN, WITHOUT_LOG_FLUSH, remount
+from tests.storage.campaign.volumes import remount, shut_down
 from tests.storage.durability.load import PATIENCE_S
 from tests.storage.durability.test_disk import ends_badly
 from tests.storage.errors.disks import NOBODY, ext4
@@ -224,9 +222,7 @@ def test_after_a_power_cut_on_ext4_a_start_serves_one_state(states, backup, tmp_
             else:
                 succeeds(data, "restore", backup)
 
-            descriptor = os.open(disk.path, os.O_RDONLY)
-            fcntl.ioctl(descriptor, SHUTDOWN, struct.pack("I", WITHOUT_LOG_FLUSH))
-            os.close(descriptor)
+            shut_down(disk.path)
             remount(disk.image, disk.path)
 
             seen.append(served(data))
