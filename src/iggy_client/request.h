@@ -70,7 +70,9 @@ struct iggy_request {
     bool for_offsets;    /* a send or poll of committed offsets: it does not wait behind records */
     int32_t copy; /* 0.11: only the nth node of the cluster, from 1, may answer this read; 0: any node */
     struct iggy_writer *writer; /* a session of its own (router.h), or NULL */
-    const struct bytes *tail;   /* tail_count pieces that continue the last field of the body */
+    struct iggy_writer
+        *substitute;          /* takes its place if it has no connection to the node of `copy`; or NULL */
+    const struct bytes *tail; /* tail_count pieces that continue the last field of the body */
     int32_t tail_count;
 
     /* A response that is too large counts as lost. With this flag, payload is its first part (D2-80). */

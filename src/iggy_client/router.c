@@ -188,8 +188,18 @@ static int session_of(const struct iggy_router *router, struct iggy_request *r, 
     }
 }
 
+/* The session that the caller has chosen, or NULL. A router that has stopped may have freed it. */
+static const struct iggy_writer *writer_of(const struct iggy_router *router, const struct iggy_request *r) {
+    if (!r->writer || !r->substitute || router->stopped)
+        return r->writer;
+
+    const int32_t node = routing_member(cluster_lock(router->settings.cluster), r->copy);
+    cluster_unlock(router->settings.cluster);
+    return node == ROUTING_NO_NODE || r->writer->client->ready >> node & 1 ? r->writer : r->substitute;
+}
+
 void iggy_router_call(struct iggy_router *router, struct iggy_request *r, uint32_t code, const void *in) {
-    const struct iggy_writer *w = r->writer;
+    const struct iggy_writer *w = writer_of(router, r);
     if (!w) {
         int number = session_of(router, r, code, in);
         if (!router->sessions[number])

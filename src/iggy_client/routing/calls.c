@@ -89,10 +89,10 @@ static bool call_reads_a_copy(const struct routing *r, const struct routing_call
 
 /* The member that has the call's copy. ROUTING_NO_NODE: that member cannot be reached. */
 static int32_t node_of_copy(const struct routing *r, const struct routing_call *c) {
-    for (int32_t i = 0, copy = 0; i < r->nodes_count; i++)
-        if (r->nodes[i].is_member && ++copy == c->copy)
-            return routing_may_use(r, i) && r->nodes[i].failed_attempt <= c->attempts ? i : ROUTING_NO_NODE;
-    return ROUTING_NO_NODE;
+    const int32_t node = routing_member(r, c->copy);
+    const bool is_usable =
+        node != ROUTING_NO_NODE && routing_may_use(r, node) && r->nodes[node].failed_attempt <= c->attempts;
+    return is_usable ? node : ROUTING_NO_NODE;
 }
 
 static struct routing_step step_search(struct routing *r, struct routing_call *c, const struct route *route,

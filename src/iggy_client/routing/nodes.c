@@ -93,6 +93,13 @@ int32_t routing_on_nodes(struct routing *r, int32_t node, const struct iggy_get_
 
 /* ---- the choice of a node ---- */
 
+int32_t routing_member(const struct routing *r, int32_t copy) {
+    for (int32_t i = 0, count = 0; i < r->nodes_count; i++)
+        if (r->nodes[i].is_member && ++count == copy)
+            return i;
+    return ROUTING_NO_NODE;
+}
+
 /* A refused connection costs a request no time, so requests find the return of such a server themselves. */
 bool routing_watches(const struct routing *r, int32_t node) {
     const struct routing_node *n = &r->nodes[node];

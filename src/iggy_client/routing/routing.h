@@ -293,6 +293,9 @@ void routing_on_refusal(struct routing *r, uint64_t key, int32_t node, int64_t n
 /* A read has shown this end, which is below the known one. */
 void routing_on_late_copy(struct routing *r, uint64_t key, int64_t end, int64_t now_ms);
 
+/* The member that has this copy (request.h), or ROUTING_NO_NODE. */
+int32_t routing_member(const struct routing *r, int32_t copy);
+
 /* Equal for partitions whose reads go to one node now. ROUTING_NO_NODE: the primary is unknown or down. */
 int32_t routing_primary(struct routing *r, uint64_t key);
 #endif

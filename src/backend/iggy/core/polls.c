@@ -20,6 +20,7 @@ static void poll_send_as(struct poll_request *p, bool reports_faults) {
     iggy_request_release(r);
     *r = (struct iggy_request){.context = r->context,
                                .writer = r->writer,
+                               .substitute = r->substitute,
                                .deadline_ms = r->deadline_ms,
                                .for_offsets = r->for_offsets,
                                .awaits_restart = r->awaits_restart,

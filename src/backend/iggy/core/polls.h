@@ -25,7 +25,7 @@ struct message_page {
  * is skipped, the poll asks the other nodes; if no node has it, the poll returns the later messages.
  *
  * in  body.strategy, body.count, request.deadline_ms, request.for_offsets, request.awaits_restart,
- *     request.writer
+ *     request.writer, request.substitute
  */
 struct poll_request {
     struct iggy_request request;

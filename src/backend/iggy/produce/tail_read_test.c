@@ -457,6 +457,46 @@ TEST(in_a_cluster_a_majority_must_have_the_write_at_one_offset) {
     }
 }
 
+/* The node holds polls. Waits for its nth one, answers it, and returns the serial of its connection. */
+static int poll_connection(struct fake_server *node, int nth) {
+    fake_expect(node, IGGY_CMD_poll_messages, nth);
+    fake_lock(node);
+    CHECK_EQ(node->held_count, 1);
+    const int serial = node->conns[node->held[0].conn].serial;
+    fake_unlock(node);
+
+    fake_let_go(node);
+    return serial;
+}
+
+/* During an election no login is possible, so a read on a new connection would delay the client. */
+TEST(the_end_is_read_behind_a_write_at_its_node_and_without_a_new_login_at_the_others) {
+    struct turn turn;
+    open_cluster();
+    fake_hold(&rig.server, IGGY_CMD_send_messages);
+    fake_hold(&followers[0], IGGY_CMD_poll_messages);
+    attempt_begin(&turn, 7, 0);
+    const int searcher = poll_connection(&followers[0], 1);
+    fake_expect(&rig.server, IGGY_CMD_send_messages, 1);
+
+    const int leader_polls = fake_seen(&rig.server, IGGY_CMD_poll_messages);
+    const int follower_polls = fake_seen(&followers[0], IGGY_CMD_poll_messages);
+    fake_hold(&followers[0], IGGY_CMD_poll_messages);
+    fake_lock(&rig.server);
+    const int writer = rig.server.conns[rig.server.held[0].conn].serial;
+    rig.server.hold = IGGY_CMD_poll_messages;
+    fake_decide(&rig.server, 0, FAKE_REFUSED, IGGY_ERR_TRANSIENT_NOT_COMMITTED);
+    fake_unlock(&rig.server);
+
+    CHECK_EQ(poll_connection(&rig.server, leader_polls + 1), writer);
+    CHECK_EQ(poll_connection(&followers[0], follower_polls + 1), searcher);
+
+    attempt_end(&turn, -1);
+    rig_close(&rig);
+    fake_stop(&followers[0]);
+    fake_stop(&followers[1]);
+}
+
 TEST(offsets_that_the_longest_replica_skips_are_read_from_another_node) {
     struct turn turn;
     open_cluster();
