@@ -35,6 +35,11 @@ static bool call_may_wait(const struct routing_call *c, int64_t now_ms) {
     return c->is_patient || now_ms - c->began_ms < ROUTING_MOVE_MS;
 }
 
+/* The clients of a gateway that is cut off can go to the others, as soon as they have its responses. */
+static bool call_may_await_login(const struct routing *r, const struct routing_call *c, int64_t now_ms) {
+    return r->is_cut_off && !c->is_urgent ? c->is_patient : call_may_wait(c, now_ms);
+}
+
 /* Returns true, so that it can end a condition for another try. */
 static bool call_pause(struct routing *r, struct routing_call *c, int64_t now_ms) {
     routing_pause_grow(r, &c->pause, PAUSE_MS_FIRST, PAUSE_MS_MAX, now_ms);
@@ -44,9 +49,9 @@ static bool call_pause(struct routing *r, struct routing_call *c, int64_t now_ms
 /* A step at this node, unless the call would have to wait there until the node takes connections again. */
 static struct routing_step step_at(struct routing *r, struct routing_call *c, enum routing_action action,
                                    int32_t node, uint64_t connected, int64_t now_ms) {
-    const bool is_cut_off = r->has_failover && r->nodes[c->node].is_silent;
+    const bool is_left_to_others = r->has_failover && r->nodes[c->node].is_silent;
     if (node == ROUTING_NO_NODE && (c->in_doubt || c->awaits_restart) && r->members_count == 0 &&
-        !is_cut_off) {
+        !is_left_to_others) {
         c->attempts = r->attempts; /* the server may come back with the session, and end the doubt */
         call_pause(r, c, now_ms);
         return step_wait(c->pause.until_ms);
@@ -55,7 +60,7 @@ static struct routing_step step_at(struct routing *r, struct routing_call *c, en
         return step_fail;
 
     bool is_closed = (connected >> node & 1) == 0 && routing_is_closed(r, node, now_ms);
-    if (is_closed && r->members_count > 0 && !call_may_wait(c, now_ms))
+    if (is_closed && r->members_count > 0 && !call_may_await_login(r, c, now_ms))
         return step_fail;
 
     c->node = node;

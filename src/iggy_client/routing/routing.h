@@ -108,6 +108,7 @@ struct routing {
     uint32_t version;      /* of the protocol; 0: no node was reached yet */
     bool is_watched;       /* a watcher reconnects to members that are down, so requests need not */
     bool has_failover;     /* other gateways can take over, so an early error is better than a long wait */
+    bool is_cut_off;       /* they may have done so */
     bool is_isolated;      /* see routing_on_contact */
     int64_t agreed_ms;     /* when a majority of the members has last named one leader */
     int64_t elected_ms;    /* when a node has last named another leader than before; 0: never */

@@ -490,6 +490,25 @@ TEST(a_gateway_that_is_cut_off_with_a_minority_tries_only_urgent_calls) {
     CHECK_EQ(sends_to(&c), 0);
 }
 
+/* G-46 */
+TEST(a_gateway_that_is_cut_off_does_not_wait_for_a_login_that_is_held_back) {
+    start(IGGY_0_11);
+    watch(5000, SILENT, 0, 0);
+    routing_on_silence(&r, 0, now);
+    struct routing_call read = begin(false);
+    read.copy = 2;
+
+    routing_on_contact(&r, IGGY_IN_CONTACT, now);
+    CHECK_EQ(routing_next(&r, &read, 0, now).action, ROUTING_SEND);
+
+    routing_on_contact(&r, IGGY_CUT_OFF, now);
+    CHECK_EQ(routing_next(&r, &read, 0, now).action, ROUTING_FAIL);
+    CHECK_EQ(sends_to(&read), 1);
+
+    read.is_urgent = true;
+    CHECK_EQ(routing_next(&r, &read, 0, now).action, ROUTING_SEND);
+}
+
 TEST(a_silent_leader_that_the_others_keep_is_no_election) {
     for (int32_t leader = 0; leader < 2; leader++) {
         start(IGGY_0_11);

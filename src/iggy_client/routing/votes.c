@@ -163,5 +163,6 @@ void routing_on_contact(struct routing *r, enum iggy_contact contact, int64_t no
         r->nodes[i].epoch++;
 
     r->is_isolated = is_isolated;
+    r->is_cut_off = contact == IGGY_CUT_OFF;
     r->has_failover = contact != IGGY_ALONE;
 }
