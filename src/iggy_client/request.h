@@ -64,15 +64,14 @@ struct iggy_request {
      * Zeroed: the request gets the context of the present partition. FetchMessages has contexts in its body.
      */
     struct iggy_partition_context context;
-    bool is_patient;     /* wait for a primary until the deadline, not only for ROUTING_MOVE_MS */
-    bool awaits_restart; /* wait for a single server that is down, as a write with an unknown result does */
-    bool at_leader;      /* a read of metadata that no follower may answer; it waits as for a primary */
-    bool for_offsets;    /* a send or poll of committed offsets: it does not wait behind records */
-    int32_t copy; /* 0.11: only the nth node of the cluster, from 1, may answer this read; 0: any node */
-    struct iggy_writer *writer; /* a session of its own (router.h), or NULL */
-    struct iggy_writer
-        *substitute;          /* takes its place if it has no connection to the node of `copy`; or NULL */
-    const struct bytes *tail; /* tail_count pieces that continue the last field of the body */
+    bool is_patient;  /* wait for a primary until the deadline, not only for ROUTING_MOVE_MS */
+    bool seeks_write; /* a poll for a write with an unknown result; G-47 says how long it waits */
+    bool at_leader;   /* a read of metadata that no follower may answer; it waits as for a primary */
+    bool for_offsets; /* a send or poll of committed offsets: it does not wait behind records */
+    int32_t copy;     /* 0.11: only the nth node of the cluster, from 1, may answer this read; 0: any node */
+    struct iggy_writer *writer;     /* a session of its own (router.h), or NULL */
+    struct iggy_writer *substitute; /* NULL, or used if `writer` has no connection to the node of `copy` */
+    const struct bytes *tail;       /* tail_count pieces that continue the last field of the body */
     int32_t tail_count;
 
     /* A response that is too large counts as lost. With this flag, payload is its first part (D2-80). */

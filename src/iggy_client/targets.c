@@ -85,7 +85,7 @@ enum status target_describe(struct iggy_request *r) {
     *c = (struct routing_call){.writes = plane_of(r->wanted) != IGGY_PLANE_READ,
                                .copy = r->copy,
                                .is_patient = r->is_patient,
-                               .awaits_restart = r->awaits_restart,
+                               .seeks_write = r->seeks_write,
                                .is_urgent = r->client->settings.rank == LOGIN_URGENT,
                                .is_fetch = r->wanted == IGGY_CMD_fetch_messages};
     if (!needs_partition(r->wanted)) {

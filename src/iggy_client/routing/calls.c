@@ -20,7 +20,7 @@ void routing_begin(const struct routing *r, struct routing_call *c, int64_t now_
     c->attempts = r->attempts;
     c->began_ms = now_ms;
     c->is_patient |= c->target == ROUTING_TO_LEADER ? c->writes : c->target != ROUTING_TO_PRIMARY;
-    c->is_patient |= c->awaits_restart && r->members_count == 0;
+    c->is_patient |= c->seeks_write && r->members_count == 0;
 }
 
 /* ---- the next step ---- */
@@ -35,9 +35,12 @@ static bool call_may_wait(const struct routing_call *c, int64_t now_ms) {
     return c->is_patient || now_ms - c->began_ms < ROUTING_MOVE_MS;
 }
 
-/* The clients of a gateway that is cut off can go to the others, as soon as they have its responses. */
+/*
+ * The clients of a gateway that is cut off can go to the others as soon as they have its responses. Other reads
+ * still wait, because a retry is written again if too few nodes show its first attempt.
+ */
 static bool call_may_await_login(const struct routing *r, const struct routing_call *c, int64_t now_ms) {
-    return r->is_cut_off && !c->is_urgent ? c->is_patient : call_may_wait(c, now_ms);
+    return call_may_wait(c, now_ms) && !(c->seeks_write && r->is_cut_off);
 }
 
 /* Returns true, so that it can end a condition for another try. */
@@ -50,7 +53,7 @@ static bool call_pause(struct routing *r, struct routing_call *c, int64_t now_ms
 static struct routing_step step_at(struct routing *r, struct routing_call *c, enum routing_action action,
                                    int32_t node, uint64_t connected, int64_t now_ms) {
     const bool is_left_to_others = r->has_failover && r->nodes[c->node].is_silent;
-    if (node == ROUTING_NO_NODE && (c->in_doubt || c->awaits_restart) && r->members_count == 0 &&
+    if (node == ROUTING_NO_NODE && (c->in_doubt || c->seeks_write) && r->members_count == 0 &&
         !is_left_to_others) {
         c->attempts = r->attempts; /* the server may come back with the session, and end the doubt */
         call_pause(r, c, now_ms);

@@ -108,7 +108,7 @@ struct routing {
     uint32_t version;      /* of the protocol; 0: no node was reached yet */
     bool is_watched;       /* a watcher reconnects to members that are down, so requests need not */
     bool has_failover;     /* other gateways can take over, so an early error is better than a long wait */
-    bool is_cut_off;       /* they may have done so */
+    bool is_cut_off;       /* it has lost the cluster log, so other gateways may have taken over */
     bool is_isolated;      /* see routing_on_contact */
     int64_t agreed_ms;     /* when a majority of the members has last named one leader */
     int64_t elected_ms;    /* when a node has last named another leader than before; 0: never */
@@ -218,11 +218,11 @@ struct routing_call {
     int32_t node; /* then that of the last step */
     int32_t copy; /* as in struct iggy_request */
     bool writes;
-    bool has_context;    /* the caller has chosen the incarnation of the partition */
-    bool is_fetch;       /* of several partitions, which the caller groups again after a refusal */
-    bool is_patient;     /* it waits for a primary until its deadline */
-    bool awaits_restart; /* as in struct iggy_request */
-    bool is_urgent;      /* a lease depends on it */
+    bool has_context; /* the caller has chosen the incarnation of the partition */
+    bool is_fetch;    /* of several partitions, which the caller groups again after a refusal */
+    bool is_patient;  /* it waits for a primary until its deadline */
+    bool seeks_write; /* as in struct iggy_request */
+    bool is_urgent;   /* a lease depends on it */
 
     bool in_doubt; /* a try may have been executed. Repeat it only with its number, in its session */
     bool asks_nodes;

@@ -490,13 +490,14 @@ TEST(a_gateway_that_is_cut_off_with_a_minority_tries_only_urgent_calls) {
     CHECK_EQ(sends_to(&c), 0);
 }
 
-/* G-46 */
-TEST(a_gateway_that_is_cut_off_does_not_wait_for_a_login_that_is_held_back) {
+/* G-47 */
+TEST(at_a_gateway_that_is_cut_off_only_the_search_for_a_write_does_not_wait_for_a_login) {
     start(IGGY_0_11);
     watch(5000, SILENT, 0, 0);
     routing_on_silence(&r, 0, now);
     struct routing_call read = begin(false);
     read.copy = 2;
+    read.seeks_write = true;
 
     routing_on_contact(&r, IGGY_IN_CONTACT, now);
     CHECK_EQ(routing_next(&r, &read, 0, now).action, ROUTING_SEND);
@@ -505,7 +506,7 @@ TEST(a_gateway_that_is_cut_off_does_not_wait_for_a_login_that_is_held_back) {
     CHECK_EQ(routing_next(&r, &read, 0, now).action, ROUTING_FAIL);
     CHECK_EQ(sends_to(&read), 1);
 
-    read.is_urgent = true;
+    read.seeks_write = false;
     CHECK_EQ(routing_next(&r, &read, 0, now).action, ROUTING_SEND);
 }
 

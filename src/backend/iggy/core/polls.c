@@ -23,7 +23,7 @@ static void poll_send_as(struct poll_request *p, bool reports_faults) {
                                .substitute = r->substitute,
                                .deadline_ms = r->deadline_ms,
                                .for_offsets = r->for_offsets,
-                               .awaits_restart = r->awaits_restart,
+                               .seeks_write = r->seeks_write,
                                .is_bulk = r->is_bulk,
                                .copy = p->surveyed > 0                 ? p->surveyed
                                        : p->repeats == 0               ? p->copy

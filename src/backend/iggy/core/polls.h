@@ -24,7 +24,7 @@ struct message_page {
  * In a cluster with protocol 0.11, a page is therefore cut at the first skipped offset. If the requested offset
  * is skipped, the poll asks the other nodes; if no node has it, the poll returns the later messages.
  *
- * in  body.strategy, body.count, request.deadline_ms, request.for_offsets, request.awaits_restart,
+ * in  body.strategy, body.count, request.deadline_ms, request.for_offsets, request.seeks_write,
  *     request.writer, request.substitute
  */
 struct poll_request {
