@@ -176,7 +176,7 @@ void request_continue(struct iggy_request *r);
 bool request_start(struct iggy_client *c, struct iggy_request *r) MUST_USE;
 void request_set_timer(struct iggy_request *r, int64_t due_ms);
 
-/* Before a request's call is written. False: it could not be encoded, and has left the session. */
+/* Before a request's call is written. False: it is withdrawn or cannot be encoded, and has left the session. */
 bool request_on_upcoming(struct iggy_call *call) MUST_USE;
 
 /* The session's events. f: goes to the request if its response is in it; then it is NULL. */

@@ -177,17 +177,17 @@ static enum status request_encode(struct iggy_request *r) {
 
 bool request_on_upcoming(struct iggy_call *call) {
     struct iggy_request *r = container_of(call, struct iggy_request, call);
-    if (!r->extend || r->action != ROUTING_SEND)
+    if (!r->revise || r->action != ROUTING_SEND)
         return true;
 
     assert(!r->routing.in_doubt && !r->write.op.pending);
-    const bool has_changed = r->extend(r);
-    r->extend = NULL;
-    if (!has_changed)
+    const enum iggy_revision revision = r->revise(r);
+    r->revise = NULL;
+    if (revision == IGGY_UNCHANGED)
         return true;
 
     wbuf_release(&call->body);
-    const enum status st = request_encode_body(r, r->in);
+    const enum status st = revision == IGGY_WITHDRAWN ? ST_CANCELED : request_encode_body(r, r->in);
     if (st) {
         iggy_session_cancel(&r->connection->session, call);
         r->connection = NULL;

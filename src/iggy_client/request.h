@@ -29,6 +29,13 @@ enum {
     IGGY_LOCATE,           /* body iggy_get_partition_route_req: waits until the partition has a primary */
 };
 
+/* The result of iggy_request.revise. */
+enum iggy_revision {
+    IGGY_UNCHANGED,
+    IGGY_CHANGED,
+    IGGY_WITHDRAWN, /* the request ends with ST_CANCELED, and is not sent */
+};
+
 /*
  * Embedded in the caller's struct. Zero it, set the first group of fields, start it (router.h), and release
  * it after op is done. The body and all that it refers to are borrowed until then.
@@ -55,9 +62,9 @@ struct iggy_request {
 
     /*
      * NULL, or called at most once, just before the first try is written. It may change the body and the
-     * tail, but not the partition, and returns whether it has. It must not start or cancel a request.
+     * tail, but not the partition. It must not start or cancel a request.
      */
-    bool (*extend)(struct iggy_request *r);
+    enum iggy_revision (*revise)(struct iggy_request *r);
 
     /*
      * 0.12: the partition as GetTopic has shown it. If it was created again, code is HISTORY_UNAVAILABLE.

@@ -380,6 +380,10 @@ const _Atomic bool *request_end_flag(const struct request *r) {
     return &r->session->is_canceled;
 }
 
+const bool *request_left_flag(const struct request *r) {
+    return &r->session->leaving;
+}
+
 bool request_has_turn(struct request *r, void (*on_turn)(struct request *r)) {
     /* A request on the large loop has waited for its turn already. */
     bool first = r->loop != r->conn_loop || r->session->requests.next == &r->link;

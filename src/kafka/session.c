@@ -286,6 +286,7 @@ static void session_on_reading_end(struct conn *c) {
     s->held = NULL;
 
     s->ending = true;
+    s->leaving |= !atomic_load(&s->kafka->stopping);
     session_cancel(s);
     if (s->in_flight == 0)
         conn_close_idle(c);
@@ -296,6 +297,7 @@ static void session_on_closed(struct conn *c) {
     if (!s)
         return;
     s->conn = NULL;
+    s->leaving = true;
     session_cancel(s);
     session_free_if_done(s);
 }

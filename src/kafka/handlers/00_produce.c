@@ -237,6 +237,7 @@ void produce_handle(struct request *r) {
     p->append.deadline_ms = r->arrived_ms + (has_timeout ? in->timeout_ms : PRODUCE_WAIT_MS_MAX);
     p->append.overlaps = r->overlaps && in->acks != 0;
     p->append.connection = r->connection;
+    p->append.client_has_left = in->acks != 0 ? request_left_flag(r) : NULL;
     produce_fill(p, out, refusal);
     if (refusal) {
         produce_answer(p, true);

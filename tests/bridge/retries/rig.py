@@ -29,6 +29,7 @@ class Tap(Relay):
 
     polls, polled_bytes: count the polls and their replies. denies_polls: each poll is unauthorized.
     hides: while it is set, a reply to a write stops its connection until drop(). hidden counts those replies.
+    holds_poll: the next reply to a poll sets has_held_poll, and waits until that is cleared.
     false_offsets: each reply to a poll shows an end that is higher by this number."""
 
     def __init__(self, target):
@@ -36,6 +37,7 @@ class Tap(Relay):
         self.writers = set()  # the connections that have carried a write
         self.polls, self.polled_bytes, self.denies_polls = 0, 0, False
         self.hides, self.hidden, self.false_offsets = False, 0, 0
+        self.holds_poll, self.has_held_poll = False, False
         super().__init__([target], self._replies, self._requests)
 
     def _join(self, client, target):
@@ -69,6 +71,10 @@ class Tap(Relay):
                 wait_until(lambda: not self.hidden, "the end of the test", 600)
                 return
 
+            if command == POLL and self.holds_poll:
+                self.holds_poll, self.has_held_poll = False, True
+                wait_until(lambda: not self.has_held_poll, "the end of the test", 600)
+
             if command == POLL:
                 self.polled_bytes += len(frame)
                 yield _denial(frame) if self.denies_polls else _with_higher_end(frame, self.false_offsets)
@@ -78,6 +84,7 @@ class Tap(Relay):
     def drop(self):
         """Closes the connections that stand, without their replies."""
         self.hides, self.hidden = False, 0
+        self.holds_poll, self.has_held_poll = False, False
 
     def close(self):
         self.drop()

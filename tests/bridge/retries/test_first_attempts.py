@@ -1,11 +1,12 @@
 """A gateway finds the first attempt of a retry in the log (docs/internals/RETRIES.md)."""
 
+import socket
 import struct
 
 import pytest
 
 from tests.bridge.kinds import APACHE
-from tests.bridge.retries.rig import Producer, Rig, filler, numbered, started
+from tests.bridge.retries.rig import RETRIABLE, Producer, Rig, filler, numbered, started
 from tests.support import kwire
 from tests.support.losses import FIRST
 from tests.support.wait import wait_until
@@ -103,6 +104,24 @@ def test_first_attempts_are_found_on_both_sides_of_an_offset_gap():
         rig.crash(1)
         assert producer.move(1).deliver_all([1, 2, 3]) == [1, FIRST, FIRST + 1]
         assert rig.stored() == numbered(4)
+
+
+def test_a_batch_is_not_written_after_its_client_has_closed_the_connection(rig):
+    """The first gateway's read shows the partition as it was before the retry."""
+    producer = Producer(rig, 2)
+    producer.deliver(0)
+
+    rig.tap.holds_poll = True
+    producer.move(1).send(1)
+    wait_until(lambda: rig.tap.has_held_poll, "the read")
+    abandoned = producer.conn
+    abandoned.s.shutdown(socket.SHUT_WR)
+    producer.move(2).deliver(1)
+
+    rig.tap.has_held_poll = False
+    error = kwire.perr(abandoned.response())["err"]
+    assert rig.stored() == numbered(2)
+    assert error in RETRIABLE
 
 
 @pytest.mark.parametrize("server", [pytest.param("0.11", marks=pytest.mark.release), APACHE[0]])

@@ -1,4 +1,5 @@
 #include "backend/iggy/cluster/cluster_log.h"
+#include "backend/iggy/core/abilities.h"
 #include "backend/iggy/produce/lanes.h"
 #include "backend/iggy/produce/produce.h"
 #include "base/clock.h"
@@ -55,12 +56,19 @@ void part_end(struct producer_part *part, enum status st) {
     call_advance(c);
 }
 
+bool part_is_abandoned(const struct producer_part *part) {
+    const struct producer_call *c = part->call;
+    return c->append->client_has_left && *c->append->client_has_left && c->producer_id != PRODUCER_NONE &&
+           !protocol_has_producers(part->metadata->version);
+}
+
 enum status part_refusal(struct producer_part *part) {
     struct producer_call *c = part->call;
     struct producers *ps = c->producer->loop->producers;
     const struct cluster_log *log = ps->loop->bridge->log;
 
-    if (!c->producer->writer || (log && cluster_log_was_away(log, c->source.arrived_ms, now_of(c))))
+    if (!c->producer->writer || part_is_abandoned(part) ||
+        (log && cluster_log_was_away(log, c->source.arrived_ms, now_of(c))))
         return ST_UNAVAILABLE;
     if (now_of(c) >= c->append->deadline_ms ||
         sequence_gaps_before(&ps->sequence_gaps, c->append->connection, part->part, now_of(c)))

@@ -114,3 +114,53 @@ TEST(a_retry_fails_while_reads_are_unavailable_and_is_written_if_they_are_denied
     attempt(ST_OK, 2);
     rig_close(&rig);
 }
+
+/* ---- G-68 ---- */
+
+static void leave(struct bridge_loop *l, void *has_left) {
+    (void)l;
+    *(bool *)has_left = true;
+}
+
+static void begin_with_flag(struct turn *turn, int64_t producer_id, const bool *has_left) {
+    append_of(&rig, turn, "t", rig_batch(&rig, (struct batch_want){.producer_id = producer_id}));
+    turn->append.connection = ++connections;
+    turn->append.client_has_left = has_left;
+    turn_begin(&rig, 0, turn, start_append);
+}
+
+TEST(a_write_that_waits_for_a_login_is_withdrawn_when_its_client_leaves) {
+    struct turn turn, other;
+    bool has_left = false;
+    open_with_topic();
+    fake_hold(&rig.server, IGGY_CMD_poll_messages);
+    begin_with_flag(&turn, 7, &has_left);
+    fake_expect(&rig.server, IGGY_CMD_poll_messages, 1);
+    begin_with_flag(&other, 8, NULL);
+
+    const int logins = fake_seen(&rig.server, IGGY_CMD_login_password);
+    fake_lock(&rig.server);
+    rig.server.hold = IGGY_CMD_login_password;
+    fake_decide(&rig.server, 0, FAKE_DONE, 0);
+    fake_unlock(&rig.server);
+    fake_expect(&rig.server, IGGY_CMD_login_password, logins + 1);
+
+    rig_run(&rig, leave, &has_left);
+    fake_let_go(&rig.server);
+    attempt_end(&turn, ST_UNAVAILABLE, -1);
+    attempt_end(&other, ST_OK, 0);
+    rig_close(&rig);
+}
+
+TEST(a_batch_of_a_client_that_has_left_is_written_without_idempotence_and_with_0_12) {
+    const bool has_left = true;
+    for (int has_producers = 0; has_producers < 2; has_producers++) {
+        struct turn turn;
+        rig_open(&rig, (struct rig_options){.version = has_producers ? IGGY_0_12_2 : IGGY_0_11});
+        fake_add_topic(&rig.server, "kafka", "t", 1);
+
+        begin_with_flag(&turn, has_producers ? 7 : 0, &has_left);
+        attempt_end(&turn, ST_OK, 0);
+        rig_close(&rig);
+    }
+}
