@@ -209,7 +209,7 @@ class Check:
         self.step = "connect"
         self.deadline = time.monotonic() + options.timeout
         self.signal_number = 0
-        self.has_failed = self.has_group = self.seeks_write = False
+        self.has_failed = self.has_group = self.awaits_restart = False
         self.creation: Future[Any] | None = None
 
         # Clients stay open until the exit: the end of a producer's session can make Iggy sync its partitions.
@@ -373,7 +373,7 @@ class Check:
                     os.write(sys.stderr.fileno(), os.pread(output.fileno(), 4096, 0))
                 raise
 
-        self.seeks_write = True
+        self.awaits_restart = True
         say("kill", "the command has succeeded")
 
     def verdict(self, claim: str, fault: str, advice: str) -> None:
@@ -416,7 +416,7 @@ class Check:
         producer = self.new_producer()
         late = [self.produce(producer, partition, 2 * RECORDS) for partition in PARTITIONS]
         newest = set().union(*late)
-        self.seeks_write = False
+        self.awaits_restart = False
 
         fresh = self.new_consumer(kafka.OFFSET_BEGINNING, *PARTITIONS)
         stored = self.consume(fresh, newest)
@@ -562,7 +562,7 @@ def report(check: Check) -> int:
         is_complete = True
     except (Incomplete, kafka.KafkaException, OSError) as error:
         say("ERROR", f"could not {check.step}: {reason_of(error)}")
-        if check.seeks_write:
+        if check.awaits_restart:
             say("", "Check that --kill-command has started Iggy again. If Iggy starts slowly, raise --timeout.")
     finally:
         signal_number = check.signal_number
