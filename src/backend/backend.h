@@ -223,7 +223,7 @@ struct backend_append {
     bool overlaps; /* the client may send later batches before it reads the result of these */
     /* A number for the client's connection, higher for a newer one; 0: none. A producer on a new connection knows what failed on the old one. */
     uint64_t connection;
-    const bool *client_has_left; /* NULL, or borrowed: becomes true when the client closes the connection */
+    const bool *client_has_left; /* NULL, or borrowed: true once the connection or its input has ended */
     void *backend_state;
 };
 

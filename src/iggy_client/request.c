@@ -177,12 +177,11 @@ static enum status request_encode(struct iggy_request *r) {
 
 bool request_on_upcoming(struct iggy_call *call) {
     struct iggy_request *r = container_of(call, struct iggy_request, call);
-    if (!r->revise || r->action != ROUTING_SEND)
+    if (!r->revise || r->action != ROUTING_SEND || r->routing.in_doubt)
         return true;
 
-    assert(!r->routing.in_doubt && !r->write.op.pending);
+    assert(!r->write.op.pending);
     const enum iggy_revision revision = r->revise(r);
-    r->revise = NULL;
     if (revision == IGGY_UNCHANGED)
         return true;
 

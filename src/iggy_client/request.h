@@ -61,8 +61,8 @@ struct iggy_request {
     int64_t deadline_ms; /* monotonic */
 
     /*
-     * NULL, or called at most once, just before the first try is written. It may change the body and the
-     * tail, but not the partition. It must not start or cancel a request.
+     * NULL, or called just before each try is written, unless an earlier one may have been executed. It may
+     * change the body, the tail and this field, but not the partition. It must not start or cancel a request.
      */
     enum iggy_revision (*revise)(struct iggy_request *r);
 

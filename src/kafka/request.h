@@ -100,7 +100,10 @@ bool request_must_end(const struct request *r);
 /* The same as a flag that any thread may read, for backend_call.waits_unless. Valid as long as the request. */
 const _Atomic bool *request_end_flag(const struct request *r);
 
-/* For backend_append.client_has_left. A stop does not set it. Valid as long as the request, on its loop. */
+/*
+ * For backend_append.client_has_left. The drain at a stop does not set it. Valid as long as the request, on the
+ * connection's loop.
+ */
 const bool *request_left_flag(const struct request *r);
 
 /* Whether all earlier requests of the connection were answered. False: on_turn runs after that. */

@@ -152,6 +152,25 @@ TEST(a_write_that_waits_for_a_login_is_withdrawn_when_its_client_leaves) {
     rig_close(&rig);
 }
 
+TEST(a_refused_write_is_not_repeated_after_its_client_has_left) {
+    struct turn turn;
+    bool has_left = false;
+    open_with_topic();
+    fake_hold(&rig.server, IGGY_CMD_send_messages);
+    begin_with_flag(&turn, 7, &has_left);
+    fake_expect(&rig.server, IGGY_CMD_send_messages, 1);
+
+    rig_run(&rig, leave, &has_left);
+    fake_lock(&rig.server);
+    rig.server.hold = 0;
+    fake_decide(&rig.server, 0, FAKE_REFUSED, IGGY_ERR_TRANSIENT_NOT_ACCEPTED);
+    fake_unlock(&rig.server);
+
+    attempt_end(&turn, ST_UNAVAILABLE, -1);
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_send_messages), 1);
+    rig_close(&rig);
+}
+
 TEST(a_batch_of_a_client_that_has_left_is_written_without_idempotence_and_with_0_12) {
     const bool has_left = true;
     for (int has_producers = 0; has_producers < 2; has_producers++) {
