@@ -14,7 +14,7 @@ from tests.support.fetchers import checked_fetches
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
 from tests.support.wait import wait_until
 
-BLOCKED = "on_replicate: dropping out-of-order prepare (gap)"
+BLOCKED = "dropping out-of-order prepare (gap)"
 SETTINGS = {
     "IGGY_USERNAME": ROOT_USER,
     "IGGY_PASSWORD": ROOT_PASSWORD,

@@ -95,7 +95,8 @@ def test_a_missing_topic_is_no_fault_of_iggy(gateways):
     assert judge(gateways, [("deleted", 0)]).startswith("AssertionError: no node has")
 
 
-def test_a_blocked_partition_is_inconclusive_only_if_it_stands_and_nothing_is_lost(gateways):
+def test_a_blocked_partition_is_inconclusive_only_if_it_stands_and_nothing_is_lost(gateways, monkeypatch):
+    monkeypatch.setattr(verdict, "CLUSTER_LOG", [])  # the restarts can block that too (README.md)
     block(gateways.server, "kafka", "t", 0)
 
     assert judge(gateways, [("t", 0)]).startswith("Inconclusive: Iggy's SDK cannot write to ('kafka', 't', 0)")
