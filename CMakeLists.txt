@@ -1,9 +1,20 @@
-cmake_minimum_required(VERSION 3.22...3.25)
+cmake_minimum_required(VERSION 4.4)
 project(iggy-gateway-kafka VERSION 0.8.0 LANGUAGES C CXX)
 
-set(CMAKE_C_STANDARD 17)
-set(CMAKE_C_EXTENSIONS ON) # _GNU_SOURCE and __VA_OPT__
-set(CMAKE_CXX_STANDARD 17)
+set(oldest_GNU 16)
+set(oldest_Clang 22)
+foreach(language C CXX)
+  set(compiler ${CMAKE_${language}_COMPILER_ID})
+  if(CMAKE_${language}_COMPILER_VERSION VERSION_LESS "${oldest_${compiler}}")
+    message(FATAL_ERROR "The build needs GCC ${oldest_GNU} or Clang ${oldest_Clang}, and ${CMAKE_${language}_COMPILER} is "
+      "${CMAKE_${language}_COMPILER_VERSION}. The variables CC and CXX choose the compilers.")
+  endif()
+endforeach()
+
+set(CMAKE_C_STANDARD 23)
+set(CMAKE_C_EXTENSIONS ON)
+set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 

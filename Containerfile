@@ -3,8 +3,9 @@
 
 FROM docker.io/library/debian:bookworm-slim AS build
 WORKDIR /source
+COPY --from=docker.io/mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
 COPY tools tools
-RUN tools/setup build
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && tools/toolchain && tools/setup build
 COPY CMakeLists.txt CMakePresets.json ./
 COPY cmake cmake
 COPY src src

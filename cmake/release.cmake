@@ -3,11 +3,7 @@
 include(CheckIPOSupported)
 include(CheckCCompilerFlag)
 
-if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 12)
-  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
-else()
-  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
-endif()
+add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
 foreach(flag -ftrivial-auto-var-init=zero -fstack-clash-protection -fcf-protection=full)
   string(MAKE_C_IDENTIFIER "HAVE${flag}" have)
   check_c_compiler_flag(${flag} ${have}) # not with every compiler and CPU
@@ -19,6 +15,9 @@ set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 if(NOT APPLE)
   add_link_options(-pie -Wl,-z,relro,-z,now,-z,noexecstack,-z,separate-code,--as-needed,--build-id=sha1)
 endif()
+
+# The systems that run the program have an older libstdc++ than the compiler.
+add_link_options($<$<LINK_LANGUAGE:CXX>:-static-libstdc++> LINKER:--exclude-libs,libstdc++.a,--gc-sections)
 
 check_ipo_supported(RESULT lto_works OUTPUT why_not LANGUAGES C)
 if(lto_works)

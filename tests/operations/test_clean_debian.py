@@ -1,4 +1,4 @@
-"""./run and the tests in new roots of Debian, with nothing installed but git."""
+"""./run and the tests in new roots of Debian, with nothing installed but git and the compilers."""
 
 import subprocess
 

@@ -42,6 +42,16 @@ class Build(unittest.TestCase):
         self.assertEqual(self.build(), (0, "", "building build/release for the first time\n"))
         self.assertEqual(self.build(), (0, "", ""))
 
+    def test_a_folder_of_cmake_3_is_configured_afresh(self):
+        self.stand_in("ninja", "")
+        self.build()
+        self.stand_in("cmake", 'echo "$@" > arguments')
+        for major, expected in ((4, False), (3, True)):
+            (self.root / "build/release/CMakeCache.txt").write_text(f"CMAKE_CACHE_MAJOR_VERSION:INTERNAL={major}\n")
+            self.build()
+            self.assertEqual((self.root / "arguments").exists(), expected)
+        self.assertEqual((self.root / "arguments").read_text(), "--fresh --preset release\n")
+
     def test_a_terminal_shows_each_step_in_the_same_line(self):
         self.stand_in("ninja", STEPS)
         screen, terminal = pty.openpty()
