@@ -31,6 +31,13 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - name: Install micromamba
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
+      - run: tools/toolchain python
       - run: ./test
 
   # Expect to adapt this job at its first run:
@@ -61,14 +68,26 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - name: Install micromamba, for Helm
+      - name: Install micromamba
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
           generate-run-shell: false
-      - name: Limit address randomization to what the sanitizers of gcc 12 support
-        run: echo 28 > /proc/sys/vm/mmap_rnd_bits
+      - run: tools/toolchain python
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
+          cache: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
+      - name: Install Java, Maven and Rust
+        run: |
+          micromamba create -y -q -p /opt/clients -c conda-forge openjdk=25 maven=3.10 rust=1.100
+          for name in java javac jar keytool mvn cargo cargo-clippy clippy-driver rustc; do
+            ln -s "/opt/clients/bin/$name" /usr/local/bin
+          done
       - run: ./test --release ${{ matrix.group }}
 
   check:
@@ -87,6 +106,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - name: Install the Kafka client
         run: |
           python3 -m venv build/check

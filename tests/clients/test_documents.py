@@ -34,7 +34,6 @@ pytestmark = pytest.mark.needs("kafka", "iggy_python")
 
 REPOSITORY = os.path.dirname(TESTS)
 PEERS = os.environ["PEERS_HOME"]
-IGGY_SDK = f"{PEERS}/iggy-py-0.12/lib/python{sys.version_info[0]}.{sys.version_info[1]}/site-packages"
 DOCUMENTS = ["README.md", *sorted(os.path.relpath(path, REPOSITORY) for path in glob.glob(f"{REPOSITORY}/docs/*.md"))]
 REFERENCE = sorted(os.path.relpath(path, REPOSITORY) for path in glob.glob(f"{REPOSITORY}/docs/reference/*.md"))
 FINDS_LOCAL_BROKER = re.compile(r"iggy-gateway-kafka (users|topics|groups|configs|acls|produce|consume|import|restore .*--topic|--check-ready)")
@@ -89,7 +88,7 @@ class Reader:
         self.ports["9095"] = free_ports()
         self.ports["9097"] = self.ports["9095"] + 1
         self.environment = {key: value for key, value in os.environ.items() if not key.startswith("IGGY_KAFKA_")}
-        self.environment |= {"PATH": f"{folder}/bin:{os.path.dirname(sys.executable)}:{os.environ['PATH']}", "PYTHONPATH": IGGY_SDK}
+        self.environment |= {"PATH": f"{folder}/bin:{os.path.dirname(sys.executable)}:{os.environ['PATH']}"}
         (folder / "bin").mkdir()
         (folder / "bin/iggy-gateway-kafka").symlink_to(binary())
         (folder / "bin/iggy-gateway-kafka-check").symlink_to(f"{REPOSITORY}/packaging/python/iggy_gateway_kafka/check.py")
@@ -99,6 +98,8 @@ class Reader:
         self.environment["KUBECONFIG"] = os.devnull  # no command may reach a developer's cluster
         self.script("bin/kubectl", "echo this command belongs into PROVED_ELSEWHERE; exit 1")
         self.script("bin/helm", f'exec "{PEERS}/helm/bin/helm" "$@" --dry-run=client > /dev/null')
+        self.script("bin/python3", f'if grep -qs apache_iggy -- "$1"; then exec "{PEERS}/iggy-py-0.12/bin/python" "$@"; fi\n'
+                                   f'exec "{sys.executable}" "$@"')  # Iggy's SDK needs an older Python
         self.script("run", f'exec "{REPOSITORY}/run" "$@"')
 
     def script(self, name, text):

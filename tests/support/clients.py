@@ -7,7 +7,6 @@ from tests.support.peers import HOME, need
 
 MATRIX = TESTS / "clients/matrix"
 PYTHON = f"{HOME}/py/bin/python"
-NODE = f"{HOME}/nodejs/bin/node"
 
 
 def java(version):
@@ -25,9 +24,9 @@ DRIVERS = {
     "confluent-kafka-python": [PYTHON, f"{MATRIX}/py/confluent.py"],
     "kafka-python": [PYTHON, f"{MATRIX}/py/kafka_python.py"],
     "aiokafka": [PYTHON, f"{MATRIX}/py/aiokafka_driver.py"],
-    "kafkajs": [NODE, f"{MATRIX}/js/kafkajs.mjs"],
-    "platformatic-kafka": [NODE, f"{MATRIX}/js/platformatic.mjs"],
-    "confluent-kafka-javascript": [NODE, f"{MATRIX}/js/confluent.mjs"],
+    "kafkajs": ["node", f"{MATRIX}/js/kafkajs.mjs"],
+    "platformatic-kafka": ["node", f"{MATRIX}/js/platformatic.mjs"],
+    "confluent-kafka-javascript": ["node", f"{MATRIX}/js/confluent.mjs"],
     "librdkafka-debian": [f"{HOME}/bin/rdkafka-debian"],
     "librdkafka-current": [f"{HOME}/bin/rdkafka-current"],
     "franz-go": [f"{HOME}/bin/go-franz"],
@@ -52,6 +51,6 @@ OLD_DRIVERS = {
 
 def start(client, bootstrap, logs):
     command = (DRIVERS | OLD_DRIVERS)[client]
-    if client == "confluent-kafka-javascript":  # its command names no installed file
-        need("node_confluent")
+    if command[0] == "node":  # its command names no installed file
+        need("node_confluent" if client == "confluent-kafka-javascript" else "node")
     return Driver([command[0], *command[1:], bootstrap], f"{logs}/{client}.err")

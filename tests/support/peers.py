@@ -33,7 +33,6 @@ PARTS = {
     "kafka-python-": "old_python",
     "kafka": "kafka",
     "kubernetes/": "kubernetes",
-    "nodejs/": "node",
     "py/": "python",
     "steady": "steady",
     "streams/": "java",

@@ -25,7 +25,7 @@ class Provider:
         if authority:
             settings |= vars(authority.issue())
 
-        command = [f"{HOME}/nodejs/bin/node", TESTS / "peers/oidc/provider.js", json.dumps(settings)]
+        command = ["node", TESTS / "peers/oidc/provider.js", json.dumps(settings)]
         environment = os.environ | {"NODE_PATH": f"{HOME}/oidc/node_modules"}
         with Path(folder, "provider.log").open("wb") as log:
             pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": log}

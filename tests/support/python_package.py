@@ -4,7 +4,7 @@ import re
 import shutil
 from pathlib import Path
 
-import tomli as tomllib
+import tomllib
 
 from tests import ROOT
 from tests.support.builds import binary

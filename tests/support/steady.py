@@ -24,7 +24,7 @@ OLD_LIBRARIES = {  # only with the classic protocol
 }
 OLD_JAVA_CLASSES = f"{HOME}/steady:{HOME}/kafka39/libs/*:{HOME}/kafka/libs/*"  # the last folder adds log4j
 COMMANDS = LIBRARIES | OLD_LIBRARIES | {"java-3.9": ["java", *OPTIONS, *LOG4J, "-cp", OLD_JAVA_CLASSES, "Steady"]}
-COMMANDS["kafkajs"] = ["env", f"NODE_PATH={HOME}/js/node_modules", f"{HOME}/nodejs/bin/node", f"{TESTS}/clients/steady/kafkajs.js"]
+COMMANDS["kafkajs"] = ["env", f"NODE_PATH={HOME}/js/node_modules", "node", f"{TESTS}/clients/steady/kafkajs.js"]
 COMMANDS["sarama"] = [f"{HOME}/bin/steady-sarama"]
 IDEMPOTENT = ("java", "franz-go")  # by default
 

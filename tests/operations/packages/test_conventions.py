@@ -5,7 +5,7 @@ import shlex
 import subprocess
 
 import pytest
-import tomli as tomllib
+import tomllib
 import yaml
 
 from tests import ROOT

@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-import tomli as tomllib
+import tomllib
 
 from tests import ROOT
 from tests.operations.packages.importing import assert_imports

@@ -30,7 +30,7 @@ def test_a_recipe_passes_and_leaves_no_folder(name, passed, tmp_path):
     temporary = tmp_path / "temporary"
     temporary.mkdir()
     variables = {key: value for key, value in os.environ.items() if not key.startswith("IGGY_KAFKA_")} | {
-        "PATH": f"{Path(binary()).parent}:{PEERS}/go/bin:{PEERS}/nodejs/bin:{os.environ['PATH']}",
+        "PATH": f"{Path(binary()).parent}:{os.environ['PATH']}",
         "CLASSPATH": f"{PEERS}/spring/libs/*" if name == "SpringTest.java" else f"{PEERS}/junit/*:{PEERS}/kafka/libs/*",
         "TMPDIR": str(temporary),
         "GOFLAGS": "-trimpath -vet=off",  # with the next one, Go reuses what peers/setup.sh has compiled

@@ -9,7 +9,7 @@ import zipfile
 from pathlib import Path
 
 import pytest
-import tomli as tomllib
+import tomllib
 
 from tests import ROOT
 from tests.operations.packages.clean_root import beside_a_source, clean_root

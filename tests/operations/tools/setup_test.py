@@ -36,6 +36,8 @@ class Setup(unittest.TestCase):
     def only_missing(self, package):
         """A machine with apt-get where only this package is missing; returns the log of apt-get's arguments."""
         log = self.bin / "log"
+        for command in ("gcc", "g++", "cmake", "python3", "javac", "mvn", "cargo"):  # they have no package
+            self.stand_in(command, "")
         self.stand_in("apt-get", f'echo "$@" >> {log}')
         self.stand_in("dpkg-query", f'[ "$4" != {package} ] && echo "install ok installed"')
         return log
@@ -60,7 +62,7 @@ class Setup(unittest.TestCase):
         return log
 
     def build_commands(self):
-        for command in ("gcc", "g++", "cmake", "ninja", "pkg-config"):
+        for command in ("gcc", "g++", "cmake", "ninja", "pkg-config", "strip"):
             self.stand_in(command, "")
 
     def test_without_apt_a_missing_command_fails_with_the_command_for_dnf(self):
@@ -88,9 +90,9 @@ class Setup(unittest.TestCase):
         self.assertNotIn("Debian", text)
 
     def test_without_apt_other_groups_get_the_names_of_debian(self):
-        code, text = self.run_setup("java")
+        code, text = self.run_setup("network")
         self.assertEqual(code, 1)
-        self.assertIn("Debian 12 has in these packages: openjdk-17-jdk-headless maven\n", text)
+        self.assertIn("Debian 12 has in these packages: iproute2 iptables\n", text)
 
     def test_with_apt_there_is_no_hint(self):
         self.only_missing("nothing")
@@ -108,11 +110,15 @@ class Setup(unittest.TestCase):
         self.stand_in("kcat", "")
         self.assertEqual(self.run_setup("try"), (0, ""))
 
-    def test_a_command_of_an_older_version_does_not(self):
-        self.only_missing("rustc-web")
-        self.stand_in("rustc", 'echo "rustc 1.84.1 (e71f9a9a9 2025-01-27)"')
-        self.assertIn("installed with apt-get: rustc-web\n", self.run_setup("rust")[1])
-        self.stand_in("rustc", 'echo "rustc 1.100.0"')
+    def test_a_program_without_a_package_that_is_too_old_fails_before_any_installation(self):
+        log = self.only_missing("libuv1-dev")
+        self.stand_in("cargo", 'echo "cargo 1.99.1 (e71f9a9a9 2026-10-01)"')
+        (self.bin / "g++").unlink()
+        code, text = self.run_setup("build", "rust")
+        self.assertEqual((code, log.exists()), (1, False))
+        self.assertIn("missing or too old: cargo 1.100 g++\n", text)
+
+        self.stand_in("cargo", 'echo "cargo 1.100.0"')
         self.assertEqual(self.run_setup("rust"), (0, ""))
 
     def test_as_root_it_installs_what_is_missing_and_nothing_else(self):
@@ -125,17 +131,13 @@ class Setup(unittest.TestCase):
         self.assertTrue(install.startswith("install ") and install.endswith(" libuv1-dev"), install)
 
     def test_a_conflict_removes_nothing_and_is_named_with_a_remedy(self):
-        for group, wanted, installed, remedy in (
-            ("build", "libcurl4-openssl-dev", "libcurl4-gnutls-dev", "container"),
-            ("rust", "rustc-web", "rustc", "rustup"),
-        ):
-            log = self.conflict(wanted, installed)
-            code, text = self.run_setup(group)
+        log = self.conflict("libcurl4-openssl-dev", "libcurl4-gnutls-dev")
+        code, text = self.run_setup("build")
 
-            self.assertNotRegex(log.read_text(), "Remv|Inst")
-            self.assertEqual(code, 1)
-            self.assertIn(f"would remove these packages: editor {installed}\n", text)
-            self.assertIn(remedy, text)
+        self.assertNotRegex(log.read_text(), "Remv|Inst")
+        self.assertEqual(code, 1)
+        self.assertIn("would remove these packages: editor libcurl4-gnutls-dev\n", text)
+        self.assertIn("container", text)
 
     def test_any_libcurl_that_pkg_config_finds_is_enough(self):
         self.only_missing("libcurl4-openssl-dev")

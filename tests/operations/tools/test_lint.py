@@ -62,7 +62,7 @@ def test_a_fault_is_found_in(lint, path):
 def before_clang_tidy(folder, command):
     """A PATH whose clang-tidy first runs this shell command."""
     subprocess.run([CHECK.with_name("setup"), "lint-c"], check=True)
-    spy = folder / "build/clang-tidy-16"
+    spy = folder / "build/clang-tidy-22"
     spy.parent.mkdir()
     spy.write_text(f'#!/bin/sh\n{command}\nexec {shutil.which(spy.name)} "$@"\n')
     spy.chmod(0o755)

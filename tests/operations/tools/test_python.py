@@ -82,6 +82,7 @@ def setup(tmp_path, index):
     variables = {
         "PATH": f"{tmp_path}/bin:{os.environ['PATH']}",
         "PEERS_HOME": f"{tmp_path}/a space",
+        "PEERS_OLD_PYTHON": f"{tmp_path}/bin/python3",
         "PIP_CONFIG_FILE": os.devnull,
         "PIP_DISABLE_PIP_VERSION_CHECK": "1",
         "PIP_INDEX_URL": f"http://127.0.0.1:{index.server_port}/simple",
@@ -89,7 +90,7 @@ def setup(tmp_path, index):
         "PIP_RETRIES": "0",
     }
 
-    def one(part, version="3, 12"):
+    def one(part, version="3, 14"):
         command = [tmp_path / "tests/peers/setup.sh", part]
         done = subprocess.run(command, env=variables | {"VERSION": version}, capture_output=True, text=True)
         return done.returncode, done.stdout + done.stderr
@@ -98,12 +99,12 @@ def setup(tmp_path, index):
 
 
 def test_an_older_python_gets_one_line(setup):
-    line = "The tests need Python 3.10 or newer as python3 in PATH, and this one is 3.9.\n"
-    assert setup("python", "3, 9") == (1, line)
+    line = "The tests need Python 3.14 or newer as python3 in PATH, and this one is 3.13.\n"
+    assert setup("python", "3, 13") == (1, line)
 
 
 def test_the_venv_of_another_python_is_made_again(setup):
-    outputs = [setup("python", version) for version in ("3, 10", "3, 10", "3, 14")]
+    outputs = [setup("python", version) for version in ("3, 14", "3, 14", "3, 15")]
     assert [(status, "installing" in text) for status, text in outputs] == [(0, True), (0, False), (0, True)]
 
 
@@ -115,7 +116,7 @@ def test_a_missing_wheel_is_reported_without_a_compilation_until_python_changes(
     assert index.requests == ["/simple/apache-iggy/"]
 
     index.files.append(FITTING)
-    assert setup("iggy_python", "3, 13")[0] == 0
+    assert setup("iggy_python", "3, 15")[0] == 0
     subprocess.run([tmp_path / "a space/iggy-py-0.12/bin/python", "-c", "import apache_iggy"], check=True)
 
 

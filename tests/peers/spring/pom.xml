@@ -1,7 +1,7 @@
 <!-- For the recipe in docs/TESTING.md. -->
 <project>
   <modelVersion>4.0.0</modelVersion>
-  <parent><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-parent</artifactId><version>4.2.0</version></parent>
+  <parent><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-parent</artifactId><version>4.2.1</version></parent>
   <groupId>peers</groupId>
   <artifactId>spring</artifactId>
   <version>1</version>

@@ -1,4 +1,4 @@
-"""Where Iggy's SDK has no wheel for this Python, ./test leaves out the tests that need it.
+"""Where Iggy's SDK has no wheel for its Python, ./test leaves out the tests that need it.
 
 In all other tiers, and in CI, the missing wheel fails the installation."""
 
