@@ -14,6 +14,7 @@ configure_file(${here}/lintian-overrides ${root}/usr/share/lintian/overrides/${n
 foreach(library libre2 libtomlplusplus uthash) # the program contains their code
   file(COPY_FILE /usr/share/doc/${library}-dev/copyright ${doc}/copyright.${library})
 endforeach()
+file(COPY_FILE /usr/share/doc/libstdc++6/copyright ${doc}/copyright.libstdc++)
 
 file(GLOB pages ${root}/usr/share/man/man1/*)
 file(GLOB programs ${root}/usr/bin/*)

@@ -76,6 +76,11 @@ def test_the_sbom_of_an_archive_has_its_version_and_each_library(archives, arch)
     assert sbom["bomFormat"] == "CycloneDX" and f"-{own['version']}-" in top
     assert {one["name"] for one in libraries} == licensed > {"libssl3", "libcurl4", "libre2-dev"}
 
+    (runtime,) = [one for one in libraries if one["name"] == "libstdc++"]
+    major = "12" if arch == "aarch64" else subprocess.check_output(["g++", "-dumpfullversion"], text=True).split(".")[0]
+    assert runtime["purl"].startswith(f"pkg:generic/gcc@{major}.")
+    libraries.remove(runtime)
+
     for one in libraries:
         query = ["dpkg-query", "--show", "--showformat=${Version}\n", one["name"]]
         assert one["version"] in subprocess.check_output(query, text=True).split()
