@@ -18,7 +18,7 @@ def build_wheel(*arguments: Any, **options: Any) -> str:
         return build.build_wheel(*arguments, **options)
     except SystemExit:
         if missing := subprocess.check_output(["sh", "tools/setup", "--missing", "build"], text=True).strip():
-            print("\nThe build needs packages that were not found. On Debian 12, root installs them with:\n"
+            print("\nThe build needs GCC 16, and packages that were not found. On Debian 12, root installs the latter with:\n"
                   f"  apt-get update && apt-get install -y --no-install-recommends --no-remove {missing}",
                   file=sys.stderr)
         raise

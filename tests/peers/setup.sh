@@ -68,8 +68,9 @@ do_java() { # one program against the three client libraries, and the applicatio
     local name
     rm -rf "$H/java" && mkdir -p "$H/java" || return 1
     for name in kafka kafka39 kafka28; do
-        javac -nowarn -d "$H/java/$name" -cp "$H/$name/libs/*" "$TESTS"/clients/matrix/java/*.java || return 1
+        javac -nowarn --release 17 -d "$H/java/$name" -cp "$H/$name/libs/*" "$TESTS"/clients/matrix/java/*.java || return 1
     done
+    ln -s "/usr/lib/jvm/java-17-openjdk-$(dpkg --print-architecture)/bin/java" "$H/java/java-17" || return 1
     javac -nowarn -d "$H/streams/classes" -cp "$H/streams/libs/*" "$TESTS/clients/streams/WordCount.java"
 }
 
@@ -289,6 +290,7 @@ packages() { # PART: the groups of tools/packages for it and for the parts that 
     local need
     case $1 in
         kafka) echo java ;;
+        java) echo java-17 ;;
         librdkafka) echo build librdkafka node ;;
         node | oidc) echo node ;;
         go | testcontainers) echo go ;;
@@ -331,11 +333,7 @@ for name; do
     [[ " $ALL $BY_NAME " == *" $name "* ]] || { echo "unknown part '$name'; parts: $ALL $BY_NAME" >&2; exit 2; }
 done
 "$TESTS/../tools/setup" test $(for name; do packages "$name"; done) || exit 1
-PYTHON_IDENTITY=$(python3 -c '
-import sys
-if sys.version_info < (3, 14):
-    sys.exit("The tests need Python 3.14 or newer as python3 in PATH, and this one is %d.%d." % sys.version_info[:2])
-print(sys.version_info[:2], sys.base_prefix)') || exit 1
+PYTHON_IDENTITY=$(python3 -c 'import sys; print(sys.version_info[:2], sys.base_prefix)') || exit 1
 export PYTHON_IDENTITY
 
 finish() { # PART...: they are all there

@@ -9,12 +9,12 @@ MATRIX = TESTS / "clients/matrix"
 PYTHON = f"{HOME}/py/bin/python"
 
 
-def java(version):
+def java(version, program="java"):
     log4j = f"-Dlog4j2.configurationFile={TESTS}/peers/kafka/log4j2.properties"
     options = ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dkll=OFF", log4j]
     driver = f"{HOME}/java/{version}"
     classes = kafka_classes(driver) if version == "kafka" else ["-cp", f"{driver}:{HOME}/{version}/libs/*"]
-    return ["java", *options, *classes, "ClientDriver"]
+    return [program, *options, *classes, "ClientDriver"]
 
 
 # Slowest first: the total time is what counts.
@@ -43,7 +43,7 @@ WRAPPERS = ("confluent-kafka-javascript", "rust-rdkafka")
 WITHOUT_IDEMPOTENCE = ("segmentio-kafka-go", "rust-rskafka")
 # Older releases. Suites that try each library of DRIVERS leave them out.
 OLD_DRIVERS = {
-    "java-2.8": java("kafka28"),
+    "java-2.8": java("kafka28", f"{HOME}/java/java-17"),  # its SASL fails on Java 25
     "confluent-kafka-python-2.6": [f"{HOME}/confluent-py-2.6.1/bin/python", f"{MATRIX}/py/confluent.py"],
     "kafka-python-2.0": [PYTHON, f"{MATRIX}/py/old_kafka_python.py", f"{HOME}/kafka-python-2.0.2"],
 }

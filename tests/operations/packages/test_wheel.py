@@ -143,7 +143,8 @@ def test_pip_names_the_missing_build_packages(debian):
     assert failed.returncode != 0 and named, failed.stderr
 
     needed = set(re.findall(r"^build +(\S+)", (ROOT / "tools/packages").read_text(), re.M))
-    assert set(named[1].split()) == needed - {"cmake", "ninja-build"}  # pip brings these two
+    assert set(named[1].split()) == needed - {"-", "ninja-build"}  # pip brings Ninja
+    assert "GCC 16" in failed.stderr
 
 
 def test_pip_installs_from_git_with_the_build_packages(tmp_path):

@@ -22,7 +22,7 @@ from tests.support.wait import wait_until
 # The last line has what the Debian package needs, under the names of Debian 13.
 PACKAGES = """
     linux-image-cloud-amd64 systemd-sysv udev dbus qemu-guest-agent sudo procps iproute2
-    apparmor docker.io docker-cli docker-compose default-jre-headless python3 python3-confluent-kafka kcat curl
+    apparmor docker.io docker-cli docker-compose openjdk-25-jre-headless python3 python3-confluent-kafka kcat curl
     adduser libargon2-1 libdeflate0 libjansson4 libjose0 libmicrohttpd12t64 libsnappy1v5 libuv1t64
 """.split()
 

@@ -29,8 +29,8 @@ class Setup(unittest.TestCase):
         file.write_text(f"#!/bin/sh\n{script}\n", encoding="utf-8")
         file.chmod(file.stat().st_mode | stat.S_IXUSR)
 
-    def run_setup(self, *groups):
-        run = subprocess.run([SETUP, *groups], env={"PATH": str(self.bin)}, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    def run_setup(self, *groups, **variables):
+        run = subprocess.run([SETUP, *groups], env={"PATH": str(self.bin), **variables}, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
         return run.returncode, run.stdout + run.stderr
 
     def only_missing(self, package):
@@ -120,6 +120,18 @@ class Setup(unittest.TestCase):
 
         self.stand_in("cargo", 'echo "cargo 1.100.0"')
         self.assertEqual(self.run_setup("rust"), (0, ""))
+
+    def test_an_older_python_gets_a_line_with_the_version_that_is_needed(self):
+        self.only_missing("nothing")
+        self.stand_in("python3", "echo Python 3.13.5")
+        code, text = self.run_setup("test")
+        self.assertEqual((code, text.splitlines()[0]), (1, "tools/setup: these commands are missing or too old: python3 3.14"))
+
+    def test_compilers_that_the_environment_names_stand_for_gcc(self):
+        self.only_missing("nothing")
+        for command in ("gcc", "g++"):
+            (self.bin / command).unlink()
+        self.assertEqual(self.run_setup("build", CC="clang-22", CXX="clang++-22"), (0, ""))
 
     def test_as_root_it_installs_what_is_missing_and_nothing_else(self):
         log = self.only_missing("libuv1-dev")

@@ -98,11 +98,6 @@ def setup(tmp_path, index):
     return one
 
 
-def test_an_older_python_gets_one_line(setup):
-    line = "The tests need Python 3.14 or newer as python3 in PATH, and this one is 3.13.\n"
-    assert setup("python", "3, 13") == (1, line)
-
-
 def test_the_venv_of_another_python_is_made_again(setup):
     outputs = [setup("python", version) for version in ("3, 14", "3, 14", "3, 15")]
     assert [(status, "installing" in text) for status, text in outputs] == [(0, True), (0, False), (0, True)]
