@@ -16,6 +16,7 @@ from typing import Any
 from tests.support import apache
 from tests.support.authority import Authority, files_of
 from tests.support.kwire import Conn, rnd
+from tests.support.pidfd import pidfd_open, pidfd_send_signal
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, page
 
 from . import ROOT
@@ -49,7 +50,7 @@ class Gateway:
     iggy_pid: int
     iggy_address: str
     http_address: str
-    neighbour: Callable[[], "Subject"]  # a second gateway for the same topics; the first call starts it
+    neighbour: Callable[[], Subject]  # a second gateway for the same topics; the first call starts it
 
     def metrics(self) -> str:
         return page(self.http_address, "/metrics")[1]
@@ -104,8 +105,8 @@ class Subject:
 def kill_kafka(pid_file: Path) -> None:
     """kafka-up.sh detaches the JVM, so it is not a child of this process."""
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        handle = os.pidfd_open(int(pid_file.read_text()))
-        signal.pidfd_send_signal(handle, signal.SIGKILL)
+        handle = pidfd_open(int(pid_file.read_text()))
+        pidfd_send_signal(handle, signal.SIGKILL)
         select.select([handle], [], [])
         os.close(handle)
 

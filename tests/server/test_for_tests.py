@@ -12,6 +12,7 @@ import pytest
 from confluent_kafka import Producer
 
 from tests.support.builds import binary
+from tests.support.pidfd import pidfd_open, pidfd_send_signal
 from tests.support.server import ready, without_disk_warning
 
 pytestmark = pytest.mark.build("asan")
@@ -60,12 +61,12 @@ def test_a_signal_to_the_process_group_leaves_nothing(tmp_path, name):
 def test_further_signals_do_not_cut_the_stop_short(tmp_path):
     with started(tmp_path) as process:
         assert process.stdout.readline()
-        server = os.pidfd_open(int(subprocess.check_output(["pgrep", "-P", str(process.pid)])))
+        server = pidfd_open(int(subprocess.check_output(["pgrep", "-P", str(process.pid)])))
         process.kill()
 
         with contextlib.suppress(ProcessLookupError):
             while not select.select([server], [], [], 0.0001)[0]:
-                signal.pidfd_send_signal(server, signal.SIGTERM)
+                pidfd_send_signal(server, signal.SIGTERM)
         os.close(server)
         assert '"stopped"' in log_at_the_end(process)
     assert not list(tmp_path.iterdir())

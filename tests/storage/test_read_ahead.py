@@ -12,6 +12,7 @@ from tests.support.kwire import Conn, fetch, perr, pparts
 from tests.support.wait import wait_until
 
 OFFSET_OUT_OF_RANGE = 1
+RWF_NOWAIT = 8  # the module os has it only if Python was compiled with newer kernel headers
 BATCHES = 20  # more than the shared pages cover
 DATA = batch_of(1000 * KIB)  # one fills a response
 
@@ -21,7 +22,7 @@ def server(tmp_path, preload):
     with (tmp_path / "probe").open("w+b", buffering=0) as probe:
         probe.write(b"x")
         try:
-            os.preadv(probe.fileno(), [bytearray(1)], 0, os.RWF_NOWAIT)
+            os.preadv(probe.fileno(), [bytearray(1)], 0, RWF_NOWAIT)
         except OSError:
             pytest.skip("the file system lacks RWF_NOWAIT")
 

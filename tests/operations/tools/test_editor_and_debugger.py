@@ -21,7 +21,7 @@ def output_of(*command):
 
 
 def test_clangd_finds_no_error_in_a_correct_file():
-    assert "completed, 0 errors" in output_of("clangd", "--check=src/kafka/api.c", "--check-lines=1")
+    assert "completed, 0 errors" in output_of("clangd-22", "--check=src/kafka/api.c", "--check-lines=1")
 
 
 def test_gdb_stops_in_a_unit_test_and_shows_its_source_and_a_local_variable():

@@ -11,11 +11,12 @@ from tests.support.kwire import mktopic
 CODECS = ["gzip", "snappy", "lz4", "zstd"]
 WITHOUT_PACKAGES = """
 import sys
-sys.modules.update(dict.fromkeys(["snappy", "lz4", "lz4f", "lz4framed", "zstandard", "cramjam", "compression.zstd"]))
+sys.modules.update(dict.fromkeys(["snappy", "lz4", "lz4f", "lz4framed", "zstandard", "cramjam"]))
 bootstrap, *topics = sys.argv[1:]
 """
 READERS = {
     "kafka-python": """
+sys.modules["compression.zstd"] = None  # as before Python 3.14; aiokafka does not start without it
 import kafka
 consumer = kafka.KafkaConsumer(*topics, bootstrap_servers=bootstrap, auto_offset_reset="earliest")
 print(sum(len(record.value) for _, record in zip(range(400), consumer)))
