@@ -5,22 +5,18 @@ import math
 import statistics
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import TypeVar
-
-Subject = TypeVar("Subject")
-Found = TypeVar("Found")
 
 # From worst to best. "noisy": the goal lies within the range of the rounds, and the median is on that side.
 VERDICTS = ("MISSED", "noisy, missed", "noisy, met", "met")
 
 
-def in_turn(subjects: Sequence[Subject], number: int) -> list[Subject]:
+def in_turn[Subject](subjects: Sequence[Subject], number: int) -> list[Subject]:
     """The order of this round. Each round begins with the next subject."""
     first = number % len(subjects)
     return [*subjects[first:], *subjects[:first]]
 
 
-def take_turns(
+def take_turns[Subject, Found](
     subjects: Sequence[Subject], run: Callable[[Subject], Found], rounds: Iterable[int]
 ) -> dict[Subject, list[Found]]:
     """The runs of each subject, in the order of the rounds. rounds: their numbers, usually a range."""
@@ -47,7 +43,7 @@ class Spread:
     high: float
 
     @staticmethod
-    def of(values: Sequence[float]) -> "Spread":
+    def of(values: Sequence[float]) -> Spread:
         return Spread(statistics.median(values), min(values), max(values))
 
     def __str__(self) -> str:

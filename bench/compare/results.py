@@ -148,7 +148,7 @@ class Results:
     rows: list[Result] = field(default_factory=list)
 
     @staticmethod
-    def joined(parts: list["Results"]) -> "Results":
+    def joined(parts: list[Results]) -> Results:
         """A later row replaces the one with its title, so each ratio still compares runs of one round."""
         keys = dict.fromkeys(key for part in parts for key in part.about)
         about = {key: "; ".join(dict.fromkeys(part.about[key] for part in parts if key in part.about)) for key in keys}
@@ -158,7 +158,7 @@ class Results:
         return json.dumps(dataclasses.asdict(self), indent=1) + "\n"
 
     @staticmethod
-    def from_json(text: str) -> "Results":
+    def from_json(text: str) -> Results:
         saved = json.loads(text)
         results = Results(saved["about"])
         for row in saved["rows"]:

@@ -114,7 +114,7 @@ def pair_line(result: Result, server: str, peer: str) -> str:
 def row_text(result: Result) -> str:
     lines = filled_columns(HEAD, [[cell.replace("**", "") for cell in cells(result, server)] for server in result.servers()])
     widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
-    aligned = ["  " + "  ".join(map(str.ljust, line, widths)).rstrip() for line in lines]
+    aligned = ["  " + "  ".join(map(str.ljust, line, widths, strict=True)).rstrip() for line in lines]
 
     pairs = [pair_line(result, name, f"{kind}-{name}") for name in ("log", "bridge") for kind in ("control", "old")]
     failures = [f"  {name} FAILED: {reason}" for name, reason in result.failures.items()]

@@ -3,12 +3,10 @@
 import os
 import statistics
 from collections.abc import Callable, Iterable, Sequence
-from typing import TypeVar
 
 from compare.method import Limit, Spread
 
 Figures = dict[str, float]  # of one run
-Row = TypeVar("Row")
 
 
 class NothingToMeasure(Exception):
@@ -20,7 +18,7 @@ def need_program(path: str) -> None:
         raise NothingToMeasure(f"{path} is missing: ./run --build-only makes it")
 
 
-def chosen(rows: Sequence[Row], only: str, title: Callable[[Row], str] = str) -> list[Row]:
+def chosen[Row](rows: Sequence[Row], only: str, title: Callable[[Row], str] = str) -> list[Row]:
     if found := [row for row in rows if only in title(row)]:
         return found
     raise NothingToMeasure(f"no row has {only!r} in its title: {'; '.join(map(title, rows))}")

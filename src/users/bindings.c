@@ -138,6 +138,7 @@ enum status bindings_collect(struct bindings *batch, const struct acl *acl) {
 
 static void sections_find(struct bindings *set) {
     assert(set->by_name.count == set->by_user.count);
+    /* NOLINTNEXTLINE(bugprone-too-small-loop-variable): the bound is a small constant */
     for (struct binding key = {.section = 0}; key.section <= BINDINGS_SECTIONS; key.section++)
         set->starts[key.section] = sorted_place(&set->by_name, compare_sections, &key);
 }

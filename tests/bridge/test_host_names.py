@@ -61,7 +61,7 @@ def expect_service(one):
         written = perr(produce(conn, [("t", partition, batch([(None, b"v")]))]))
         return written["err"] == list_offset(conn, "t", partition, LATEST)["err"] == 0
 
-    wait_until(lambda: all(map(serves, conns, range(PARTITIONS))), one.log)
+    wait_until(lambda: all(map(serves, conns, range(PARTITIONS), strict=True)), one.log)
 
 
 def relay_at(ip, target, *replies):

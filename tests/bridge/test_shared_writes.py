@@ -239,4 +239,4 @@ def test_the_writes_of_a_gateway_cost_its_consumers_few_requests_and_hide_no_oth
             return bridge.proxy.commands[LISTING] - before
 
         other = stack.enter_context(connect(stack.enter_context(gateway(bridge.server.iggy_address, **bridge.settings))))
-        assert statistics.median(map(listings_until_found, topics, consumers)) <= 2
+        assert statistics.median(map(listings_until_found, topics, consumers, strict=True)) <= 2

@@ -26,7 +26,7 @@ REPORTS = (b"Sanitizer:", b": runtime error: ", b" crashed: SIG", b'"assertion f
 EXCERPT_BYTES = 6000
 
 _lock = threading.RLock()
-_watched: list["Process"] = []
+_watched: list[Process] = []
 _faults: list[str] = []
 
 

@@ -4,9 +4,7 @@ import os
 import shutil
 import subprocess
 from pathlib import Path
-from typing import Any
-
-from typing_extensions import Self
+from typing import Any, Self
 
 from tests import ROOT, TESTS
 from tests.support.fetch_rules import kafka_ports

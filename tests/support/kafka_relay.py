@@ -44,7 +44,7 @@ class KafkaRelay(Relay):
     """Responses name the relay in place of the broker, so a client that begins here stays here.
     seconds: the round trip. relays: those of one cluster by their brokers, to which this one adds itself."""
 
-    def __init__(self, broker: str, seconds: float = 0, relays: dict[str, "KafkaRelay"] | None = None) -> None:
+    def __init__(self, broker: str, seconds: float = 0, relays: dict[str, KafkaRelay] | None = None) -> None:
         self.broker, self.seconds = broker, seconds
         self.relays = {} if relays is None else relays
         self.hooks: dict[int, tuple[Callable[[dict[str, Any]], object], bytes]] = {}

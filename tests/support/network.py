@@ -9,8 +9,7 @@ import re
 import threading
 from collections.abc import Callable, Iterable
 from pathlib import Path
-
-from typing_extensions import Self
+from typing import Self
 
 from tests.support.namespaces import Namespace
 from tests.support.peers import need_packages
@@ -35,7 +34,7 @@ class Host(Namespace):
         if not keeps_ipv4:
             self.run(IP, f"address delete {self.ip}/24 dev eth0")
 
-    def retransmits(self, receivers: Iterable["Host"]) -> bool:
+    def retransmits(self, receivers: Iterable[Host]) -> bool:
         """Whether a connection to one of them waits to repeat a packet, also one that its process has closed."""
         lines = self.run(["ss", "--tcp", "--numeric", "--options", "--no-header"]).splitlines()
         waiting = [line for line in lines if re.search(r"timer:\(on,[^,]*,[1-9]", line)]

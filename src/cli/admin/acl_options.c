@@ -240,6 +240,7 @@ static void append_resource(struct admin_tool *t, struct tool_acls subjects, uns
         resource.principal = subjects.items[s].principal;
         resource.host = subjects.items[s].host;
 
+        /* NOLINTNEXTLINE(bugprone-too-small-loop-variable): the bound is a small constant */
         for (resource.operation = 0; resource.operation < ACL_OPERATIONS; resource.operation++)
             if (operations_set & 1U << resource.operation)
                 append(t, acls, resource);

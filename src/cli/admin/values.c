@@ -83,6 +83,7 @@ static bool unquote(char *field) {
 
     char *end = field;
     for (const char *c = field + 1; *c; c++) {
+        /* NOLINTNEXTLINE(bugprone-inc-dec-in-conditions): && orders the two */
         if (*c == '"' && *++c != '"') {
             *end = '\0';
             return !c[strspn(c, " \t")];

@@ -76,8 +76,8 @@ export function compareTimes(a, b) {
     return Number(BigInt(a.timestamp ?? 0) - BigInt(b.timestamp ?? 0)) || a.partition - b.partition;
 }
 
-/** An answer holds until records are deleted, or are added where it ends. @param {End} now */
-function stillHolds(/** @type {{answer: Records, ends: End}} */ { answer, ends }, now, isBackward = false) {
+/** An answer holds until records are deleted, or are added where it ends. */
+function stillHolds(/** @type {{answer: Records, ends: End}} */ { answer, ends }, /** @type {End} */ now, isBackward = false) {
     const growth = BigInt(now.end) - BigInt(ends.end);
     if (growth !== BigInt(now.count) - BigInt(ends.count) || growth < 0n) return false;
     return growth === 0n || isBackward || answer.next !== answer.end;

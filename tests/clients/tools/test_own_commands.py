@@ -68,7 +68,7 @@ def member(side, group, protocol):
 
 def prepare(side, folder):
     """Returns the values for the braces in the command lines."""
-    start = datetime.datetime.now(datetime.timezone.utc).replace(microsecond=0) - datetime.timedelta(hours=1)
+    start = datetime.datetime.now(datetime.UTC).replace(microsecond=0) - datetime.timedelta(hours=1)
     times = [start + datetime.timedelta(minutes=minute) for minute in range(10)]
     side.create("log", 3)
     for partition, count in (0, 10), (1, 3):

@@ -108,6 +108,7 @@ __attribute__((constructor)) static void begin(void) {
 
 static bool fails(enum call call) {
     struct fault *f = &control->faults[call];
+    /* NOLINTNEXTLINE(bugprone-inc-dec-in-conditions): || orders the three */
     if (f->count <= 0 || f->skip-- > 0 || f->count-- <= 0)
         return false;
     f->failed++;

@@ -178,7 +178,7 @@ def late_nodes(run):
     while True:
         run.wait(1)  # each question costs Iggy a login
         copies = [last_offsets(run, address) for address in run.gateways.server.addresses]
-        late = [node for node, copy in enumerate(copies) if copy != list(map(max, *copies))]
+        late = [node for node, copy in enumerate(copies) if copy != list(map(max, *copies, strict=True))]
         if late and time.monotonic() <= deadline:
             continue
 

@@ -33,7 +33,7 @@ class Target(NamedTuple):
     def __repr__(self) -> str:
         return "#" * self.is_numeric + "/".join(repr(part) for part in self[:3] if part is not None)
 
-    def at(self, partition: int | None) -> "Target":
+    def at(self, partition: int | None) -> Target:
         return self._replace(partition=partition)
 
 

@@ -31,10 +31,10 @@ class Reader:
     def text(self, length: str = "B") -> str:
         return self.data(length).decode()
 
-    def counted(self, decode: Callable[["Reader"], Any]) -> list[Any]:
+    def counted(self, decode: Callable[[Reader], Any]) -> list[Any]:
         return [decode(self) for _ in range(self.number())]
 
-    def until_end(self, decode: Callable[["Reader"], Any]) -> list[Any]:
+    def until_end(self, decode: Callable[[Reader], Any]) -> list[Any]:
         found = []
         while self.at < len(self.body):
             found.append(decode(self))
