@@ -46,6 +46,7 @@ static void date_warn(const struct watched_date *d, const struct tls_expiry *e, 
     if (d->part == TLS_CHAIN && e->at_s == tls_expiry_of(d->context, TLS_OWN).at_s)
         return;
 
+    assert(d->value); /* without one, nothing expires */
     const struct log_field source = LTEXT(d->setting, d->value), subject = LTEXT("subject", e->subject);
     const struct log_field days = LINT("days_left", left_s / DAY_S);
     if (d->part == TLS_LISTS)

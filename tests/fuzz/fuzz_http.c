@@ -168,6 +168,7 @@ static int connect_from(uint32_t number, int port) {
     struct sockaddr_in address = {.sin_family = AF_INET,
                                   .sin_addr.s_addr = htonl(0x7f100000 + number % (1 << 23))};
     const int fd = socket(AF_INET, SOCK_STREAM, 0);
+    ASSERT_ALWAYS(fd >= 0);
     ASSERT_ALWAYS(bind(fd, (struct sockaddr *)&address, sizeof address) == 0);
 
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);

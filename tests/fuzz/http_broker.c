@@ -48,6 +48,7 @@ static void kafka_connect(void) {
         .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 
     broker.kafka_fd = socket(AF_INET, SOCK_STREAM, 0);
+    ASSERT_ALWAYS(broker.kafka_fd >= 0);
     ASSERT_ALWAYS(connect(broker.kafka_fd, (const struct sockaddr *)&to, sizeof to) == 0);
 }
 

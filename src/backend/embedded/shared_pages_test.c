@@ -250,6 +250,7 @@ static void segment_damage_end(const char *dir) {
     CHECK_EQ(glob(pattern, 0, NULL, &found), 0);
 
     const int fd = open(found.gl_pathv[0], O_WRONLY | O_CLOEXEC);
+    /* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): a failed open fails this check */
     CHECK_EQ(pwrite(fd, "x", 1, lseek(fd, -100, SEEK_END)), 1);
     close(fd);
     globfree(&found);

@@ -43,6 +43,7 @@ enum status catalog_files_open(struct catalog_files *f, const char *name, int *f
     if (st)
         return st;
 
+    assert(fd >= 0);
     fchmod(fd, 0600); /* of a file from an older program; fails on a file system without modes */
     *fd_out = fd;
     return ST_OK;

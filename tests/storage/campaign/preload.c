@@ -126,7 +126,7 @@ static int refuse(int error) {
 }
 
 static bool is_on_volume(int fd, struct stat *out) {
-    return fstat(fd, out) == 0 && out->st_dev == device;
+    return fd >= 0 && fstat(fd, out) == 0 && out->st_dev == device;
 }
 
 /* The kernel stamps a file with its own clock, which has not jumped. */

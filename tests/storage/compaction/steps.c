@@ -39,7 +39,7 @@ static int ask(const char *call, int fd, const char *name) {
                                      .sin_addr = {htonl(INADDR_LOOPBACK)}};
     unsigned char answer;
     int s = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (connect(s, (const struct sockaddr *)&test, sizeof test) != 0 ||
+    if (s < 0 || connect(s, (const struct sockaddr *)&test, sizeof test) != 0 ||
         dprintf(s, "%s %s/%s\n", call, path, name) < 0 || TEMP_FAILURE_RETRY(read(s, &answer, 1)) != 1)
         abort();
     close(s);
