@@ -23,6 +23,8 @@ print(sum(len(record.value) for _, record in zip(range(400), consumer)))
 """,
     "aiokafka": """
 import asyncio, aiokafka
+assert aiokafka.codec._has_zstd
+aiokafka.codec._has_zstd = False
 async def read():
     async with aiokafka.AIOKafkaConsumer(*topics, bootstrap_servers=bootstrap, auto_offset_reset="earliest") as consumer:
         return sum([len((await consumer.getone()).value) for _ in range(400)])
