@@ -132,6 +132,7 @@ class Setup(unittest.TestCase):
         for command in ("gcc", "g++"):
             (self.bin / command).unlink()
         self.assertEqual(self.run_setup("build", CC="clang-22", CXX="clang++-22"), (0, ""))
+        self.assertIn("too old: gcc\n", self.run_setup("test", CC="clang-22")[1])
 
     def test_as_root_it_installs_what_is_missing_and_nothing_else(self):
         log = self.only_missing("libuv1-dev")
