@@ -1,7 +1,7 @@
 """The embedded log reads the next response of a backlog before the consumer asks for it (D2-91)."""
 
 import contextlib
-import os
+import ctypes
 
 import pytest
 
@@ -12,7 +12,7 @@ from tests.support.kwire import Conn, fetch, perr, pparts
 from tests.support.wait import wait_until
 
 OFFSET_OUT_OF_RANGE = 1
-RWF_NOWAIT = 8  # the module os has it only if Python was compiled with newer kernel headers
+RWF_NOWAIT = 8
 BATCHES = 20  # more than the shared pages cover
 DATA = batch_of(1000 * KIB)  # one fills a response
 
@@ -21,9 +21,11 @@ DATA = batch_of(1000 * KIB)  # one fills a response
 def server(tmp_path, preload):
     with (tmp_path / "probe").open("w+b", buffering=0) as probe:
         probe.write(b"x")
-        try:
-            os.preadv(probe.fileno(), [bytearray(1)], 0, RWF_NOWAIT)
-        except OSError:
+
+        # os.preadv takes flags only if Python was compiled with a newer C library.
+        byte = ctypes.create_string_buffer(1)
+        piece = (ctypes.c_size_t * 2)(ctypes.addressof(byte), 1)
+        if ctypes.CDLL(None).preadv2(probe.fileno(), piece, 1, ctypes.c_long(0), RWF_NOWAIT) < 0:
             pytest.skip("the file system lacks RWF_NOWAIT")
 
     server = SteeredServer(tmp_path, preload, MAX_CONNECTIONS=2000, THREADS=1).start()
