@@ -1,5 +1,7 @@
 """What happens to a group before the server is restarted: one function for each kind."""
 
+import functools
+
 
 def two_leave_two_come(group):
     """Two members share; one leaves, one is killed; who is left, and who comes, go on at the commits."""
@@ -31,20 +33,21 @@ def static_pair(group):
     return b2, set(b.assigned), undisturbed
 
 
-def static(group):
+def static(group, fences=True):
     """A killed static member comes back within its session: it has what it had, and the other one is told nothing. Then another process comes with
-    its instance id: it takes the place, and the first one is told that it is fenced."""
+    its instance id: it takes the place, and the first one is told that it is fenced. fences: whether the client knows what it is told then."""
     b2, had, undisturbed = static_pair(group)
     group.kill("b")
     b2.may_join.set()
     group.until("b2 in the place of b", lambda: b2.assigned == had, undisturbed)
     group.shared("by a and b2", undisturbed)
-    b3 = group.join("b3", instance="ib")
-    group.until("b2 fenced", lambda: b2.ended == "FENCED_INSTANCE_ID", undisturbed)
-    group.drop("b2")
-    group.shared("by a and b3", undisturbed)
-    assert b3.assigned == had, group.state()
-    group.leave("b3")  # a static member does not tell the group; its session ends
+    if fences:
+        b3 = group.join("b3", instance="ib")
+        group.until("b2 fenced", lambda: b2.ended == "FENCED_INSTANCE_ID", undisturbed)
+        group.drop("b2")
+        group.shared("by a and b3", undisturbed)
+        assert b3.assigned == had, group.state()
+    group.leave("b3" if fences else "b2")  # a static member does not tell the group; its session ends
     group.shared("after it went")
     group.join("c", instance="ic")
     group.shared("by a and c")
@@ -80,6 +83,9 @@ def mixed(*clients):
         group.shared(f"by {len(clients) - 2} libraries")
 
     return act
+
+
+static_unfenced = functools.partial(static, fences=False)
 
 
 def rolling(*protocols, is_static=False):

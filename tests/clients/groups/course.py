@@ -18,6 +18,7 @@ KINDS = {  # assignor, what happens
     "eager": ("default", acts.two_leave_two_come),
     "cooperative": ("cooperative", acts.two_leave_two_come),
     "static": ("default", acts.static),
+    "static-unfenced": ("default", acts.static_unfenced),
     "consumer": ("consumer", acts.two_leave_two_come),
     "consumer-static": ("consumer", acts.static_consumer),
 }

@@ -16,7 +16,7 @@ CLIENTS = {  # what each library has beside the classic protocol with an eager a
     "franz-go": "cooperative static consumer",
     "sarama": "cooperative static",
     "kafka-python": "cooperative static",
-    "aiokafka": "static",
+    "aiokafka": "static-unfenced",
     "kafkajs": "",
 }
 MIXED = {
@@ -29,7 +29,7 @@ MIXED = {
 def plans():
     """name -> (client, assignor, act); what takes longest comes first."""
     found = {}
-    for kind in ("static", "consumer-static", "consumer", "cooperative", "eager"):
+    for kind in ("static", "static-unfenced", "consumer-static", "consumer", "cooperative", "eager"):
         for client, more in CLIENTS.items():
             if kind in ["eager", *more.split()]:
                 found[f"{client}.{kind}"] = (client, *KINDS[kind])
