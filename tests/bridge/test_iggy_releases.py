@@ -12,7 +12,7 @@ from tests.bridge.test_bridge_start import refused
 from tests.operations.migration.sample_topics import alter, fill, numbered, own_config, write
 from tests.support.direct import STRING
 from tests.support.faults import Faults, Named
-from tests.support.migration import Move, Side
+from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.standin import Standin
 
 pytestmark = pytest.mark.build("asan")
@@ -93,7 +93,9 @@ def test_a_reset_behind_a_gap_gets_a_warning(deploy):
 
     with contextlib.closing(side.consumer()) as consumer:
         consumer.assign([TopicPartition("orders", 0, 4)])
-        line = bridge.gateway.wait_for_line("gets OFFSET_OUT_OF_RANGE")
+        assert consumer.poll(PATIENCE_S).offset() == 65537
+
+    line = bridge.gateway.wait_for_line("gets OFFSET_OUT_OF_RANGE")
     assert 'topic="orders" partition=0 offset=4 start=65537' in line
 
 
