@@ -7,7 +7,7 @@ foreach(language C CXX)
   set(compiler ${CMAKE_${language}_COMPILER_ID})
   if(CMAKE_${language}_COMPILER_VERSION VERSION_LESS "${oldest_${compiler}}")
     message(FATAL_ERROR "The build needs GCC ${oldest_GNU} or Clang ${oldest_Clang}, and ${CMAKE_${language}_COMPILER} is "
-      "${CMAKE_${language}_COMPILER_VERSION}. The variables CC and CXX choose the compilers.")
+      "${CMAKE_${language}_COMPILER_VERSION}. The variables CC and CXX choose the compilers of a new build folder.")
   endif()
 endforeach()
 

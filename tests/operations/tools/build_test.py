@@ -52,6 +52,15 @@ class Build(unittest.TestCase):
             self.assertEqual((self.root / "arguments").exists(), expected)
         self.assertEqual((self.root / "arguments").read_text(), "--fresh --preset release\n")
 
+    def test_a_failed_configuration_of_an_old_folder_is_repeated(self):
+        self.stand_in("ninja", "")
+        self.build()
+        cache = "build/release/CMakeCache.txt"
+        (self.root / cache).write_text("CMAKE_CACHE_MAJOR_VERSION:INTERNAL=3\n")
+
+        self.stand_in("cmake", f"echo CMAKE_CACHE_MAJOR_VERSION:INTERNAL=4 > {cache}; exit 1")
+        self.assertEqual([self.build()[0], self.build()[0]], [1, 1])
+
     def test_a_terminal_shows_each_step_in_the_same_line(self):
         self.stand_in("ninja", STEPS)
         screen, terminal = pty.openpty()
