@@ -71,7 +71,7 @@ class Setup(unittest.TestCase):
         code, text = self.run_setup("build")
         self.assertEqual(code, 1)
         self.assertIn("commands are missing: ninja\n", text)
-        self.assertRegex(text, r"\n  sudo dnf install gcc gcc-c\+\+ [-\w ]* libuv-devel [-\w ]*\n$")
+        self.assertRegex(text, r"\n  sudo dnf install gcc gcc-c\+\+ libstdc\+\+-static [-\w ]* libuv-devel [-\w ]*\n$")
         self.assertNotIn("kcat", text)
 
     def test_without_apt_it_is_silent_when_the_commands_are_there(self):
