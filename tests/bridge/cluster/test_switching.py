@@ -16,6 +16,7 @@ pytestmark = pytest.mark.build("asan")
 APACHE = pytest.param("apache", marks=pytest.mark.apache)
 ON, OFF = 1, 2  # nodes
 INVALID_COMMAND = 3  # an error of Iggy that ends a write at once
+SEND_TO_OFFSETS = b"__kafka_offsets\x02\x04"  # only in a send does a partitioning follow the topic's name
 OFF_PROGRAM = os.environ.get("OFF_PROGRAM")
 
 
@@ -24,7 +25,7 @@ class Switch:
 
     def __init__(self, kind, gateways):
         self.gateways = gateways
-        self.mirror_write = b"__kafka_offsets" if protocol_of(kind) == "0.11" else b"kafka.cg."
+        self.mirror_write = SEND_TO_OFFSETS if protocol_of(kind) == "0.11" else b"kafka.cg."
         plain = gateways.add(OFF)
         del plain.settings["CLUSTER"]
         plain.program = OFF_PROGRAM
