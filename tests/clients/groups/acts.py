@@ -35,7 +35,8 @@ def static_pair(group):
 
 def static(group, fences=True):
     """A killed static member comes back within its session: it has what it had, and the other one is told nothing. Then another process comes with
-    its instance id: it takes the place, and the first one is told that it is fenced. fences: whether the client knows what it is told then."""
+    its instance id: it takes the place, and the first one is told that it is fenced. fences: whether the client's heartbeats have the instance id,
+    without which it is not fenced reliably."""
     b2, had, undisturbed = static_pair(group)
     group.kill("b")
     b2.may_join.set()
