@@ -2,7 +2,7 @@
 # docker compose --profile iggy up      also an Apache Iggy server, and a gateway to it, on port 9094
 # docker compose --profile cluster up   also three Iggy nodes, and two gateways that are one Kafka cluster, on ports 9095 and 9097
 #
-# Both profiles use Iggy 0.10.0, for which the gateway is experimental: it has not run with a real server of that release.
+# Both profiles use Iggy 0.10.0.
 #
 # Those ports are for clients on this machine. Other containers use the listener "internal": kafka:19093 or gateway:19093,
 # and gateway-1:19093 or gateway-2:19093 on the network "cluster".

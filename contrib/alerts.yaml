@@ -153,6 +153,20 @@ groups:
         annotations:
           summary: A gateway cannot reach the Iggy node at this address, or that node has lost its peers.
 
+      - alert: IggyKafkaPartitionsOffline
+        expr: iggy_kafka_gateway_offline_partitions > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Clients cannot use some partitions. Start all Iggy nodes; the command topics --describe --unavailable-partitions lists them.
+
+      - alert: IggyKafkaPartitionsUnderReplicated
+        expr: iggy_kafka_gateway_under_replicated_partitions > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Some partitions have a replica that is down or lags. Do not restart another Iggy node.
+
       - alert: IggyKafkaGatewayServesNothing
         expr: iggy_kafka_gateway_cluster_serving == 0
         for: 1m

@@ -6,6 +6,7 @@ second, logs in, and gets metadata. Each row runs them beside one heavy neighbou
 
 The goal: their p99 is at most 100 ms and their longest delay at most 1 s, or no more than on Kafka in the same
 run. An operation that fails counts as at least 10 s. A run fails if its neighbour achieves nothing.
+A scrape of the lag monitor has a goal too: at most twice the time that it takes on Kafka.
 
 With --old, the servers take turns and are new in each round, so that old and new are compared within a round.
 

@@ -1,10 +1,18 @@
 """Neighbours that administer or watch the broker."""
 
+import functools
 import json
 import shutil
 import subprocess
+from concurrent.futures import Future
+
+from compare.processes import wait_until
+from compare.servers import ADMIN_SECONDS
+from confluent_kafka import ConsumerGroupTopicPartitions
+from confluent_kafka.admin import AdminClient
 
 from tests.support.builds import binary
+from tests.support.kwire import Conn
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, environment, page
 
 from .crowds import commit_request, is_committed
@@ -14,6 +22,7 @@ from .work import BACKLOG, Work, discard_response, frame, new_backlog, repeat, t
 CLIENTS = 4
 LISTED_TOPICS, LARGE_TOPIC_PARTITIONS = 3000, 1000
 WATCHED_TOPICS = 1000  # each has a group
+MONITORED_GROUPS, MONITORED_TOPICS = 1000, 100
 SEARCH_STEP_BYTES = 32 << 20
 
 
@@ -82,6 +91,40 @@ def metrics(site: Site) -> Work:
         return f"group-{topics[-1]}" in get(address, "/metrics?detail=partitions")
 
     return lambda deadline: together(CLIENTS, lambda _: repeat(deadline, scrape))
+
+
+def try_commit(conn: Conn, request: bytes) -> bool:
+    conn.send("OffsetCommit", 7, request)
+    return is_committed(conn.response())
+
+
+def lag_monitor(site: Site) -> Work:
+    """A scrape lists the groups, and asks for all offsets of each. Each group has its number as its one offset."""
+    topics = site.new_topics(MONITORED_TOPICS)
+    places = {f"{topics[0]}-{number}": (topics[number % len(topics)], number) for number in range(MONITORED_GROUPS)}
+
+    with site.connect() as conn:
+        conn.rq("FindCoordinator", 3, {"key": topics[0]})
+        for group, (topic, offset) in places.items():
+            request = commit_request(group, topic, 1, offset)
+            wait_until("a commit", functools.partial(try_commit, conn, request))
+
+    def scrape(admin: AdminClient) -> float:
+        listed = admin.list_consumer_groups(request_timeout=ADMIN_SECONDS).result().valid
+        asked: dict[str, Future[ConsumerGroupTopicPartitions]] = {}
+        for group in (one.group_id for one in listed if one.group_id in places):
+            asked |= admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group)], request_timeout=ADMIN_SECONDS)
+
+        found = {group: [(one.topic, one.offset) for one in future.result().topic_partitions] for group, future in asked.items()}
+        if found != {group: [place] for group, place in places.items()}:
+            raise RuntimeError("a scrape lacks a group, or has a wrong offset")
+        return len(found)
+
+    def work(deadline: float) -> float:
+        admin = AdminClient({"bootstrap.servers": site.subject.bootstrap, "log_level": 0})
+        return repeat(deadline, lambda: scrape(admin))
+
+    return work
 
 
 def backup(site: Site) -> Work:

@@ -9,7 +9,6 @@ from collections.abc import Callable
 from multiprocessing.connection import Connection
 
 from tests.support import wire
-from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 from .children import Child
 from .clients import VALUE_BYTES, Window
@@ -36,12 +35,13 @@ def disk_step(site: Site) -> Step:
 
 def iggy_step(site: Site) -> Step:
     """Writes one message to a topic like the bystander's, in its own session. The stream has the gateway's name."""
-    topic, client = site.subject.create_topic(1), wire.Connection(site.iggy_address, 60)
-    client.login(ROOT_USER, ROOT_PASSWORD)
+    topic, client = site.subject.create_topic(1), wire.Client(site.iggy_address)
+    body = wire.Topic(client, topic, site.subject.name).send_body(0, bytes(VALUE_BYTES))
+    client.at_partition(site.subject.name, topic, 0, wire.SEND, body)  # waits until the new partition is open
+    context = client.context(site.subject.name, topic, 0)
 
     def step() -> None:
-        message = (1, time.time_ns() // 1000, bytes(VALUE_BYTES), b"")
-        client.send_messages(site.subject.name, topic, wire.to_partition(0), [message], request=client.number())
+        client.call(wire.SEND, body, context=context)
 
     return step
 

@@ -1,6 +1,5 @@
 """Neighbours that read."""
 
-import contextlib
 import os
 import random
 import socket
@@ -8,11 +7,10 @@ import struct
 import time
 
 from compare.loads import FETCH_BYTES
-from compare.processes import drop_from_cache, wait_until
+from compare.processes import drop_from_cache
 from compare.servers import ADMIN_SECONDS
 
 from tests.support import kwire, wire
-from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 from .sites import Site
 from .work import BACKLOG, Work, discard, discard_response, frame, new_backlog, receive, repeat, run_raw, together, write
@@ -76,42 +74,30 @@ def cold_backlog(site: Site) -> Work:
     return lambda deadline: together(2, lambda number: (consume, drop)[number](deadline))
 
 
-def iggy_client(site: Site) -> wire.Connection:
-    client = wire.Connection(site.iggy_address, ADMIN_SECONDS)
-    client.login(ROOT_USER, ROOT_PASSWORD)
-    return client
-
-
-def fill_iggy_topic(client: wire.Connection) -> None:
+def fill_iggy_topic(client: wire.Client) -> None:
     client.call(CREATE_STREAM, wire.name("shop"))
     client.call(CREATE_TOPIC, wire.ident("shop") + struct.pack("<I", 1) + wire.name("images"))
     payload = os.urandom(MESSAGE_BYTES)
 
-    def is_sent() -> bool:
-        """Iggy opens the partitions of a new topic after its response."""
-        messages = [(random.getrandbits(127), time.time_ns() // 1000, payload, b"") for _ in range(MESSAGES_IN_SEND)]
-        with contextlib.suppress(wire.Refusal):
-            client.send_messages("shop", "images", wire.to_partition(0), messages)
-            return True
-        return False
-
     for _ in range(POLL_MESSAGES // MESSAGES_IN_SEND):
-        wait_until("Iggy takes a send", is_sent)
+        messages = [(random.getrandbits(127), time.time_ns() // 1000, payload, b"") for _ in range(MESSAGES_IN_SEND)]
+        client.send_messages("shop", "images", wire.to_partition(0), messages)
 
 
 def large_polls(site: Site) -> Work:
     """The clients log in before the run, because each login costs a password hash."""
     try:
-        clients = [iggy_client(site) for _ in range(POLLERS)]
+        clients = [wire.Client(site.iggy_address, ADMIN_SECONDS) for _ in range(POLLERS)]
         fill_iggy_topic(clients[0])
+        context = clients[0].context("shop", "images", 0)
     except (wire.Refusal, wire.Silence) as error:
         raise RuntimeError(f"an Iggy client has failed: {error!r}") from None
 
     place = wire.consumer(1) + wire.ident("shop") + wire.ident("images") + wire.maybe_partition(0)
     body = place + struct.pack("<BQI?", BY_OFFSET, 0, POLL_MESSAGES, False)
 
-    def poll(client: wire.Connection) -> float:
-        client.send(client.frame(READ, body, POLL_CODE, client.next))
+    def poll(client: wire.Client) -> float:
+        client.begin(READ, body, POLL_CODE, context=context)
         size, status = RESPONSE_HEAD.unpack(receive(client.socket, wire.HEADER))
         if status:
             raise RuntimeError(f"a poll is refused with error {status}")

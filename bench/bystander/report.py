@@ -3,7 +3,7 @@
 import statistics
 from dataclasses import replace
 
-from compare.method import Spread, ratios
+from compare.method import Limit, Spread, ratios
 from compare.results import Result, Results
 
 from .clients import OPERATIONS
@@ -82,9 +82,22 @@ def pair_line(result: Result, server: str, old: str) -> str:
     return f"  {server} to {old}: {joined(*parts)}"
 
 
+def time_goals(result: Result) -> dict[str, tuple[str, Spread, float]]:
+    """By server: the verdict on the neighbour's own time, its ratio to that on Kafka, and the limit."""
+    limit = next((row.time_max for row in ROWS if row.title == result.title), 0)
+    if not limit or "kafka" not in result.runs:
+        return {}
+
+    rates = {server: [run.value for run in runs] for server, runs in result.runs.items()}
+    times = {server: ratios(rates["kafka"], rates[server]) for server in rates if server != "kafka"}
+    return {server: (Limit(limit).verdict(found), Spread.of(found), limit) for server, found in times.items()}
+
+
 def row_text(result: Result) -> str:
     lines = [line for server in result.runs for line in server_lines(result, server)]
     lines += [pair_line(result, server, f"old-{server}") for server in result.runs if f"old-{server}" in result.runs]
+    lines += [f"  {server} to kafka: the neighbour's time {spread}, at most {limit:g}: {outcome}"
+              for server, (outcome, spread, limit) in time_goals(result).items()]
     lines += [f"  {server:11}FAILED: {error}" for server, error in result.failures.items()]
     lines += [f"  {server:11}{ABSENT}" for server in lacking(result)]
     return "\n".join([result.title, *lines, ""])
@@ -93,8 +106,10 @@ def row_text(result: Result) -> str:
 def summary(results: Results) -> str:
     judged = [(row, server) for row in results.rows for server in row.runs if verdict(row, server)]
     missed = [f"MISSED: {row.title}, {server}\n" for row, server in judged if verdict(row, server) == "MISSED"]
+    slow = [f"MISSED: the time of {row.title}, {server}\n"
+            for row in results.rows for server, (outcome, *_) in time_goals(row).items() if outcome == "MISSED"]
     failed = [f"FAILED: {row.title}, {server}\n" for row in results.rows for server in row.failures]
-    return "".join([f"The goal is met in {len(judged) - len(missed)} of {len(judged)} cases.\n", *missed, *failed])
+    return "".join([f"The goal is met in {len(judged) - len(missed)} of {len(judged)} cases.\n", *missed, *slow, *failed])
 
 
 # ---- Markdown ----

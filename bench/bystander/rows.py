@@ -26,6 +26,7 @@ class Row:
     settings: dict[str, str] = field(default_factory=dict)  # of our servers
     length: float = 1  # of a run, as a multiple of the usual time
     is_renewed: bool = False  # each round has new topics
+    time_max: float = 0  # a goal for the neighbour's own time, as a multiple of that on Kafka; 0: none
 
 
 def nobody(_: Site) -> Work:
@@ -56,6 +57,7 @@ ROWS = (
     Row("old passwords", crowds.old_passwords, "attempts/s", length=1.5),
     Row("the console's search", chores.console_search, "MB/s", OURS),
     Row("/metrics", chores.metrics, "pages/s", OURS),
+    Row("a lag monitor", chores.lag_monitor, "groups/s", time_max=2),
     Row("backup", chores.backup, "MB/s", LOGS),
     Row("compaction", writers.compaction, "MB/s freed", ("kafka", *LOGS), FREQUENT_CHECKS, is_renewed=True),
     Row("retention", writers.retention, "MB/s freed", settings=FREQUENT_CHECKS, is_renewed=True),

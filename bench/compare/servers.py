@@ -130,7 +130,7 @@ def start_kafka(stack: contextlib.ExitStack, folder: Path, port: int, settings: 
 
 def iggy_description() -> str:
     if not os.environ.get("IGGY_SERVER"):
-        return "in front of our own Iggy listener, which syncs only for bridge-sync and the rows with slow syncs"
+        return "in front of our own Iggy listener, which syncs only for bridge-sync"
 
     version = subprocess.check_output([apache.program(), "--version"], text=True, env={})
     shards = int(os.environ.get("SHARDS", "1"))
@@ -141,12 +141,11 @@ class Servers:
     """Starts each process when the first subject needs it. The stack ends them."""
 
     def __init__(self, stack: contextlib.ExitStack, folder: Path, old_program: str | None, cleaner_ms: int = 60_000,
-                 is_persisted: bool = False, wrapper: tuple[str, ...] = (), is_simulated: bool = False) -> None:
+                 is_persisted: bool = False, wrapper: tuple[str, ...] = ()) -> None:
         """cleaner_ms: between two checks of retention in the Iggy server. is_persisted: Iggy syncs each write
-        to the topics of the gateways. wrapper: a command that runs our program. is_simulated: the Iggy server
-        is our listener with protocol 0.12, even with IGGY_SERVER."""
+        to the topics of the gateways. wrapper: a command that runs our program."""
         self.stack, self.folder, self.old_program, self.cleaner_ms = stack, folder, old_program, cleaner_ms
-        self.is_persisted, self.wrapper, self.is_simulated = is_persisted, wrapper, is_simulated
+        self.is_persisted, self.wrapper = is_persisted, wrapper
         self.authority = Authority(folder, "bench")
         self.certificate = self.authority.issue()
         self.pids: list[int] = []
@@ -197,7 +196,8 @@ class Servers:
 
     def bridge_settings(self, stream: str) -> dict[str, str]:
         login = {"IGGY_USERNAME": ROOT_USER, "IGGY_PASSWORD": ROOT_PASSWORD}
-        durability = {"TOPIC_DURABILITY": "persisted"} if self.is_persisted else {}
+        # On one node of Iggy 0.10, the default is `persisted`.
+        durability = {"TOPIC_DURABILITY": "persisted" if self.is_persisted else "replicated"}
         return {"BACKEND": "iggy", "IGGY_ADDR": self.iggy_address, "IGGY_STREAM": stream, **login, **durability}
 
     def bridge(self, name: str, **own: str) -> Subject:
@@ -215,9 +215,8 @@ class Servers:
     def iggy(self) -> tuple[int, str]:
         """The process id and the address of the server behind the gateways."""
         folder = self.subfolder("iggy")
-        if self.is_simulated or not os.environ.get("IGGY_SERVER"):
+        if not os.environ.get("IGGY_SERVER"):
             settings = {"FSYNC": "acks" if self.is_persisted else "never", "RETENTION_CHECK_MS": self.cleaner_ms}
-            settings |= {"IGGY_LISTEN_VERSIONS": "0.12"} if self.is_simulated else {}
             server = self.launch(Server(str(folder), iggy=True, **settings))
             return server.pid, server.iggy_address
 

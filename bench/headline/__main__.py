@@ -55,9 +55,6 @@ def measure(options: argparse.Namespace) -> Results:
 
     with clean_end() as stack:
         call = Call(stack, options, VIEWS, names, rounds)
-        if any(row.is_simulated for row in rows):
-            call.results.about["note"] = "in the simulated rows, the bridge is in front of our own Iggy listener"
-
         loads = Loads(stack, Sites(stack, call.folder, options.old, seconds), services_count)
         has_kafka = any(name.startswith("kafka") for name in names)
         rehearsed = [row for row in rows

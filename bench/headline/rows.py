@@ -46,7 +46,6 @@ class Row:
     records: int = 0  # that Kafka's tool writes; 0: the length of a run decides
     has_slow_disk: bool = False
     syncs_per_second: int = 0  # the quota of our servers' slow disk; 0: none
-    is_simulated: bool = False  # our listener stands in for Iggy 0.10, even with IGGY_SERVER
 
     @property
     def has_acks_all(self) -> bool:
@@ -123,20 +122,6 @@ def perf_test(partitions: int, unsynced_write: float, bridge_write: float, bridg
     )
 
 
-def simulated(partitions: int) -> tuple[Row, ...]:
-    """Kafka has no part, because these rows do not predict the rate of a real Iggy."""
-
-    def row(kind: str, *goals: Goal) -> Row:
-        return Row(perf_title(f"simulated Iggy 0.10, {kind}", partitions), "perf_write", BRIDGES, goals,
-                   partitions=partitions, is_simulated=True)
-
-    few_sends = Goal("bridge", Cap(SENDS, 28, "sends to Iggy for a MB"))
-    return (
-        replace(row("slow syncs", few_sends), has_slow_disk=True),
-        replace(row("round trip of 2 ms"), round_trip_ms=2),
-    )
-
-
 def spread(partitions: int, *goals: Goal) -> Row:
     never_behind = Goal("log", Cap(LONGEST, 1000, "ms as the longest delay"))
     return Row(f"{partitions:,} partitions at 10 MB/s, slow disk", "spread", LOGS, (never_behind, *goals), "p99 ms",
@@ -189,8 +174,6 @@ PERF_TESTS = (
     PERF_LONG,
     small_producer("a backlog reader", PERF_READ),
     small_producer("a zstd producer", PERF_ZSTD),
-    *simulated(1),
-    *simulated(12),
 )
 ONE_RECORD = Row("one record at a time", "one_record", WRITERS, unit="ms", partitions=1)
 FEWER_PARTITIONS = spread(400)

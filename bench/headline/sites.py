@@ -94,8 +94,8 @@ class Sites:
         quota = [f"SYNC_GAP_US={1_000_000 // row.syncs_per_second}"] if row.syncs_per_second else []
         with tempfile.TemporaryDirectory(dir=self.folder) as folder, contextlib.ExitStack() as stack:
             yield Servers(stack, Path(folder), self.old_program, self.check_ms,
-                          is_persisted=name == "bridge-sync" or row.has_slow_disk,
-                          wrapper=(*self.slow_disk, *quota) if row.has_slow_disk else (), is_simulated=row.is_simulated)
+                          is_persisted=name == "bridge-sync",
+                          wrapper=(*self.slow_disk, *quota) if row.has_slow_disk else ())
 
     def new_kafka(self, servers: Servers) -> Site:
         folder, port = servers.subfolder("kafka"), free_ports()
@@ -104,7 +104,7 @@ class Sites:
 
     def nearby(self, servers: Servers, name: str, row: Row, settings: dict[str, str]) -> Site:
         if "bridge" in name:
-            assert row.is_simulated or not row.has_slow_disk  # the library cannot delay the syncs of Apache's server
+            assert not row.has_slow_disk  # the library cannot delay the syncs of Apache's server
             bridge = servers.bridge(name, **settings)
             return Site(bridge, bridge, servers.folder / "iggy")
 

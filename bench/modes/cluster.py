@@ -38,12 +38,10 @@ from compare.processes import cpu_seconds, peak_memory_mb, wait_until
 
 from tests.bridge.apache import crowd as crowds
 from tests.bridge.apache import nodes
-from tests.bridge.standin import raw
 from tests.support import kwire, wire
 from tests.support.application import PROTOCOLS, Group
 from tests.support.gateways import PROBES, Gateways, group_in, slot_of
 from tests.support.ledger import Ledger
-from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.steady import LIBRARIES, Steady
 
 from .rows import chosen, show
@@ -66,7 +64,7 @@ def until(what: str, condition: Callable[[], object]) -> float:
 
 def create(gateways: Gateways, topic: str, partitions: int) -> None:
     with gateways.connect(1) as conn:
-        assert kwire.mktopic(conn, topic, partitions) == 0, f"{topic} was not created"
+        assert kwire.mktopic(conn, topic, partitions, rf=-1) == 0, f"{topic} was not created"
 
 
 # ---- idle ----
@@ -85,16 +83,12 @@ def idle(_repeats: int) -> None:
 
 def appender(gateways: Gateways) -> Callable[[], object]:
     """Appends to the topic "t" at its primary, without a gateway."""
-    body = raw.send_body(0, bytes(100))
-    if gateways.cluster:
-        session = raw.Raw(gateways.cluster.address)
-        primary = raw.Raw(gateways.cluster.addresses[gateways.cluster.primary("t", 0)], like=session)
-        route = primary.route(0)
-        return lambda: primary.call(raw.SEND, body, context=route)
-
-    connection = wire.Connection(gateways.server.addresses[nodes.primaries(gateways.server, "t", 0)[0]])
-    connection.login(ROOT_USER, ROOT_PASSWORD)
-    return lambda: connection.call(raw.SEND, body)
+    primary = gateways.cluster.primary("t", 0) if gateways.cluster else nodes.primaries(gateways.server, "t", 0)[0]
+    addresses = (gateways.cluster or gateways.server).addresses
+    with wire.Client(addresses[0]) as login:
+        session = wire.Session(addresses[primary], like=login)
+    body, context = wire.Topic(session).send_body(0, bytes(100)), session.context("kafka", "t", 0)
+    return lambda: session.call(wire.SEND, body, context=context)
 
 
 def median_ms(count: int, pause_seconds: float, action: Callable[[], object]) -> float:

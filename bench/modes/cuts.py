@@ -39,14 +39,15 @@ from pathlib import Path
 from compare.method import Limit
 
 from tests.bridge.apache import nodes, verdict
-from tests.support import kwire
+from tests.support import apache, kwire
 from tests.support.gateways import Gateways
 from tests.support.harness.inconclusive import Inconclusive
+from tests.support.ledger import AT_LEAST_ONCE, GAP, MOVED, REREAD, RESET
 from tests.support.network import Host, Network
-from tests.support.steady import Steady
+from tests.support.recovery import PAUSE_SECONDS, STEPS, TimedLedger
+from tests.support.steady import IDEMPOTENT, Steady
 from tests.support.wait import TimedOut, wait_until
 
-from .recovery import PAUSE_SECONDS, STEPS, TimedLedger
 from .rows import NothingToMeasure, chosen
 
 CLIENTS = {"java-3.9": "Java 3.9", "java": "Java 4.4", "librdkafka": "librdkafka"}
@@ -112,6 +113,13 @@ def lower_priority(pid: int) -> None:
             os.setpriority(os.PRIO_PROCESS, int(thread), os.getpriority(os.PRIO_PROCESS, 0) + 5)
 
 
+def tolerated(client: str) -> tuple[str, ...]:
+    """The faults of a ledger that the protocol, or a producer without idempotence, cannot prevent."""
+    if apache.version().generation == "0.11":
+        return *AT_LEAST_ONCE, GAP, MOVED, REREAD, RESET
+    return (REREAD,) if client.startswith(IDEMPOTENT) else (REREAD, *AT_LEAST_ONCE)
+
+
 class Run:
     def __init__(self, network: Network, gateways: Gateways) -> None:
         self.network, self.gateways = network, gateways
@@ -124,7 +132,7 @@ class Run:
     def create(self, topic: str, partitions: int) -> set[int]:
         """The gateways that lead its partitions."""
         with self.gateways.connect(1) as conn:
-            assert kwire.mktopic(conn, topic, partitions) == 0, f"{topic} was not created"
+            assert kwire.mktopic(conn, topic, partitions, rf=-1) == 0, f"{topic} was not created"
             answer = conn.rq("Metadata", 9, {"topics": [{"name": topic}]})
         return {part["leader"] for part in answer["topics"][0]["parts"]}
 
@@ -158,7 +166,7 @@ class Run:
 
         with starting:
             for name in CLIENTS:
-                ledger = TimedLedger(PARTITIONS)
+                ledger = TimedLedger(PARTITIONS, *tolerated(name))
                 client = Steady(name, gateways.bootstrap, gateways.folder, PARTITIONS, RECORD_SECONDS, ledger)
                 self.clients.append(stack.enter_context(client))
                 lower_priority(client.process.pid)

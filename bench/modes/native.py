@@ -1,12 +1,12 @@
 """bench/run --native: the rates of Apache Iggy's server without a gateway, which are the ceiling of the bridge.
 
-IGGY_SERVER names the server, which must speak protocol 0.11 (Iggy 0.9). It has one shard, or SHARDS. The
-client has one connection, and one request in flight for each partition. It sends prepared batches and
+IGGY_SERVER names the server. It has one shard, or SHARDS. The client has
+one connection, and one request in flight for each partition. It sends prepared batches and
 discards what it polls, so it costs little CPU time. Its messages are those that a gateway makes from
 values of 1,000 bytes, and MB/s counts the values. Each run has a new server. There are no goals.
 
 write  For 2 s, with sends of 16, 48 and 80 KB: one, three and five batches of Java's default producer.
-       Iggy writes each send to its file, as for a gateway's topic. With "synced" it also syncs the file.
+       The topic is like a gateway's with TOPIC_DURABILITY=replicated, or with "synced" persisted.
 read   Polls of 1 MB read 920 MB from 12 partitions. With "cold", the files first leave the page cache.
 """
 
@@ -23,10 +23,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from compare.command import file_system
-from compare.processes import cpu_seconds, drop_from_cache, wait_until
+from compare.processes import cpu_seconds, drop_from_cache
 
 from tests.support import apache, wire
-from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 from .rows import Figures, NothingToMeasure, chosen, column, median, show
 
@@ -35,10 +34,8 @@ SECONDS, QUICK_SECONDS = 2, 0.2
 BACKLOG_SENDS = 600  # to each partition, for each second of a run
 POLL_MESSAGES = 983  # fill a MiB with their headers
 
-# Iggy's operations, the code of a poll, and the kinds of a header's field.
-READ, CREATE_STREAM, CREATE_TOPIC, SEND = 2, 128, 132, 160
-POLL_CODE, BY_OFFSET = 100, 1
-RAW, STRING, BOOL, U32 = 1, 2, 3, 11
+BY_OFFSET = 1
+RAW, STRING, U32 = 1, 2, 11  # the kinds of a value
 
 RESPONSE_HEAD = struct.Struct("<48xI148xQ8xI36x")  # size, request number, status
 POLL_HEAD = struct.Struct("<12xI")  # the number of messages
@@ -63,28 +60,24 @@ ROWS = [*(Row(*write, messages) for write in WRITES for messages in (16, 48, 80)
 class Client:
     """Creates the row's topic."""
 
-    def __init__(self, link: wire.Connection, row: Row) -> None:
+    def __init__(self, link: wire.Client, row: Row) -> None:
         self.link, self.row = link, row
         self.room = memoryview(bytearray(4 << 20))
 
-        options = [((STRING, b"messages_required_to_save"), (U32, struct.pack("<I", 1)))]
-        options += [((STRING, b"enforce_fsync"), (BOOL, b"\1"))] * row.kind.endswith("synced")
-        link.login(ROOT_USER, ROOT_PASSWORD)
-        link.call(CREATE_STREAM, wire.name("bench"))
-        link.call(CREATE_TOPIC, wire.ident("bench") + struct.pack("<I", row.partitions) + wire.name("native") + wire.tlv(options))
+        options = [] if wire.is_0_12(link.protocol) else [(b"messages_required_to_save", U32, struct.pack("<I", 1))]
+        options += [(b"durability", STRING, b"persisted")] * row.kind.endswith("synced")
+        link.call(wire.CREATE_STREAM, wire.name("bench"))
+        link.create_topic("bench", "native", row.partitions, options)
 
         headers = wire.tlv([((STRING, b"kafka.v"), (RAW, b"\1"))])
         batch = wire.batch([(n + 1, 1, os.urandom(VALUE_BYTES), headers) for n in range(row.messages)], 1)
         places = [TOPIC + wire.to_partition(p) + struct.pack("<I", row.messages) for p in range(row.partitions)]
         self.sends = [struct.pack("<I", len(place)) + place + batch for place in places]
 
-    def is_served(self) -> bool:
-        """Iggy opens the partitions of a new topic after its response."""
-        with contextlib.suppress(wire.Refusal):
-            for body in self.sends:
-                self.link.call(SEND, body)
-            return True
-        return False
+        # Iggy opens the partitions of a new topic after its response, and these calls wait for that.
+        for partition, body in enumerate(self.sends):
+            link.at_partition("bench", "native", partition, wire.SEND, body)
+        self.contexts = [link.context("bench", "native", p) for p in range(row.partitions)]
 
     def receive(self, size: int) -> memoryview:
         """The bytes are valid until the next call."""
@@ -100,13 +93,13 @@ class Client:
         """lanes: the requests of each partition. Returns the number of messages."""
         deadline, waiting, messages = time.monotonic() + seconds, {}, 0
 
-        def send_next(lane: Iterator[bytes]) -> None:
-            if time.monotonic() < deadline and (body := next(lane, None)):
-                waiting[number := self.link.number()] = lane
-                self.link.socket.sendall(self.link.frame(operation, body, code, number))
+        def send_next(partition: int) -> None:
+            if time.monotonic() < deadline and (body := next(lanes[partition], None)):
+                waiting[number := self.link.number()] = partition
+                self.link.socket.sendall(self.link.frame(operation, body, code, number, context=self.contexts[partition]))
 
-        for lane in lanes:
-            send_next(lane)
+        for partition in range(len(lanes)):
+            send_next(partition)
 
         while waiting:
             size, number, status = RESPONSE_HEAD.unpack_from(self.receive(wire.HEADER))
@@ -114,7 +107,7 @@ class Client:
                 raise RuntimeError(f"Iggy has refused a request with error {status}")
 
             body = self.receive(size - wire.HEADER)
-            messages += self.row.messages if operation == SEND else POLL_HEAD.unpack_from(body)[0]
+            messages += self.row.messages if operation == wire.SEND else POLL_HEAD.unpack_from(body)[0]
             send_next(waiting.pop(number))
         return messages
 
@@ -131,23 +124,19 @@ def measure(row: Row, seconds: float) -> Figures:
         stack.callback(server.kill)
         pid = server.start().processes[0].pid
 
-        wait_until("Iggy takes a login", lambda: bool(apache.ask_version(server.iggy_address)))
-        link = wire.Connection(server.iggy_address, PATIENCE_SECONDS)
-        stack.callback(link.socket.close)
-        client = Client(link, row)
-        wait_until("a new topic is served", client.is_served)
+        client = Client(stack.enter_context(wire.Client(server.iggy_address, PATIENCE_SECONDS)), row)
 
         backlog = round(BACKLOG_SENDS * seconds) * row.kind.startswith("read")
-        client.exchange(SEND, 0, [itertools.repeat(body, backlog) for body in client.sends])
+        client.exchange(wire.SEND, 0, [itertools.repeat(body, backlog) for body in client.sends])
         os.sync()
         if row.kind.endswith("cold"):
             drop_from_cache(list(Path(folder).rglob("*.log")))
 
         began, cpu_before = time.monotonic(), cpu_seconds(pid)
         if backlog:
-            count = client.exchange(READ, POLL_CODE, [polls(p, backlog * row.messages) for p in range(row.partitions)])
+            count = client.exchange(wire.BY_CODE, wire.POLL, [polls(p, backlog * row.messages) for p in range(row.partitions)])
         else:
-            count = client.exchange(SEND, 0, [itertools.repeat(body) for body in client.sends], seconds)
+            count = client.exchange(wire.SEND, 0, [itertools.repeat(body) for body in client.sends], seconds)
         passed, cpu = time.monotonic() - began, cpu_seconds(pid) - cpu_before
 
         if count < backlog * row.messages * row.partitions:
@@ -156,8 +145,8 @@ def measure(row: Row, seconds: float) -> Figures:
 
 
 def run(options: argparse.Namespace) -> None:
-    if not apache.is_given() or apache.version().generation != "0.11":
-        raise NothingToMeasure("IGGY_SERVER must name Apache Iggy's server 0.9")
+    if not apache.is_given():
+        raise NothingToMeasure("IGGY_SERVER must name Apache Iggy's server")
 
     seconds = QUICK_SECONDS if options.quick else SECONDS
     for row in chosen(ROWS, options.only):

@@ -1,5 +1,5 @@
 /*
- * user_check: connect -> get_user -> logout -> user_put
+ * user_check: connect -> get_user -> keep the session, or logout -> user_put
  * a certificate or token: user_recall, or else user_check: get_user by name -> user_put
  * refresh, in a thread of its own: streams_read -> get_user for each known user -> user_put
  */
@@ -17,6 +17,7 @@
 #include "iggy/errors.h"
 #include "iggy/list_cursor.h"
 #include "iggy_client/blocking.h"
+#include "iggy_client/kept_sessions.h"
 #include "mapping/error_map.h"
 #include "net/budget.h"
 #include "users/permissions.h"
@@ -50,7 +51,8 @@ struct known_user {
 
 struct iggy_access {
     struct iggy_access_settings settings;
-    struct budget *budget; /* owned; for responses */
+    struct budget *budget;      /* owned; for responses */
+    struct kept_sessions *kept; /* owned */
 
     pthread_rwlock_t lock; /* protects the next seven; held for short computations only */
     struct sorted users;   /* struct known_user, by id; owned */
@@ -284,6 +286,7 @@ static enum status server_ask(struct iggy_access *a, const char *name, const cha
     client.password = password;
     client.quiet = true;
     client.rank = LOGIN_CHECK;
+    client.kept = a->kept;
     enum status st = blocking_open(&server, &client);
     if (!st)
         st = blocking_connect(&server, deadline_ms);
@@ -679,6 +682,8 @@ enum status iggy_access_new(const struct iggy_access_settings *settings, struct 
     pthread_mutex_init(&a->finder_lock, NULL);
     loop_call_init(&a->stop);
     enum status st = budget_new((int64_t)ANSWER_BYTES_MAX, &a->budget);
+    if (!st && kept_sessions_new(&a->kept))
+        st = ST_NO_MEMORY;
     if (!st && settings->username)
         st = refreshing_start(a);
     if (st)
@@ -698,6 +703,7 @@ void iggy_access_free(struct iggy_access *a) {
     }
     if (a->has_finder)
         blocking_close(&a->finder);
+    kept_sessions_free(a->kept);
     users_expire(a, INT64_MAX);
     assert(a->users.count == 0); /* each hold has ended */
     sorted_release(&a->users);

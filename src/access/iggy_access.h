@@ -1,7 +1,7 @@
 /*
  * Logins with the users of an Iggy server, and what these users may do.
  *
- * For each login, a new connection logs in to the server, reads the user's permissions, and logs out again. Another connection, of the gateway's
+ * For each login, a new connection logs in to the server and reads the user's permissions (iggy_client/kept_sessions.h). Another connection, of the gateway's
  * own user, reads the permissions of all known users twice a second. If that user may not read other users, changes hold from the next login on.
  * The user of a client certificate or token is taken from the known users. An unknown or outdated one is read by name, on a second connection
  * of the gateway's own user. A user stays known while a connection holds it, and for an hour after that.

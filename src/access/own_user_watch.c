@@ -2,7 +2,8 @@
  * watch_main, after each pause: watch_check_password -> [accepted: stream_check -> permissions_check]
  *
  * Iggy 0.9, if built with glibc, keeps about 7 MB for each login on a new connection. A login that is repeated
- * on an open session checks the password too, but adds nothing to Iggy's memory or to its state log.
+ * on an open session checks the password too, but adds nothing to Iggy's memory or to its state log. With
+ * protocol 0.12, each check has a new connection, and its session is kept (iggy_client/kept_sessions.h).
  */
 #include "access/own_user_watch.h"
 
@@ -18,6 +19,7 @@
 #include "base/metrics.h"
 #include "iggy/errors.h"
 #include "iggy_client/blocking.h"
+#include "iggy_client/kept_sessions.h"
 #include "net/budget.h"
 #include "users/permissions.h"
 
@@ -34,6 +36,7 @@ struct own_user_watch {
     _Atomic bool is_password_refused, is_stream_denied;
 
     /* Only in the thread. */
+    struct kept_sessions *kept; /* owned; NULL before the first check */
     struct blocking server;
     bool has_session;                       /* server is open */
     char password[IGGY_OWN_PASSWORD_BYTES]; /* of the last check; the session borrows it */
@@ -51,13 +54,17 @@ static void watch_disconnect(struct own_user_watch *w) {
 
 /* Statuses as blocking_connect. With LOGIN_CHECK, a refusal does not make the gateway unready. */
 static enum status watch_connect(struct own_user_watch *w) {
+    if (!w->kept && kept_sessions_new(&w->kept))
+        return ST_NO_MEMORY;
+
     const struct iggy_client_settings client = {.cluster = w->settings.cluster,
                                                 .username = w->settings.username,
                                                 .password = w->password,
                                                 .in_flight_max = 1,
                                                 .budget = w->budget,
                                                 .quiet = true,
-                                                .rank = LOGIN_CHECK};
+                                                .rank = LOGIN_CHECK,
+                                                .kept = w->kept};
     watch_disconnect(w);
     w->has_session = true;
 
@@ -92,8 +99,7 @@ static bool password_of_restart(const struct own_user_watch_settings *s, char ou
 
 /* Statuses as blocking_connect. */
 static enum status password_try(struct own_user_watch *w) {
-    /* No server with protocol 0.12 could show how it treats a repeated login. */
-    if (!w->has_session || w->server.version >= IGGY_0_12_0)
+    if (!w->has_session)
         return watch_connect(w);
 
     const struct iggy_login_password_req login = {.client = {.protocol = w->server.version,
@@ -224,9 +230,12 @@ static void *watch_main(void *arg) {
         if (watch_check_password(w) && stream_check(w, &a, &stream_id))
             permissions_check(w, &a, stream_id);
         arena_release(&a);
+        if (w->server.version >= IGGY_0_12_0)
+            watch_disconnect(w);
     }
 
     watch_disconnect(w);
+    kept_sessions_free(w->kept);
     return NULL;
 }
 

@@ -43,6 +43,7 @@
 
 struct access_user;
 struct coordination;
+struct group_locks;
 struct reservation;
 
 /* The work for a call's further parts takes turns with that of other calls, in each queue that they share (B-74). */
@@ -82,6 +83,24 @@ static inline void parts_fail(void *parts, int32_t count, size_t size_bytes, enu
 
 /* ---- topics ---- */
 
+/* The replicas that must have a write before Iggy acknowledges it. replicas_count: at least 1. */
+static inline int32_t replicas_write_quorum(int32_t replicas_count) {
+    return replicas_count == 1 ? 1 : replicas_count < 5 ? 2 : 3;
+}
+
+/* Of the replicas that Iggy keeps of a partition. Zeroed: all are in sync. */
+struct backend_partition_health {
+    uint8_t missing_count; /* not in sync */
+    uint8_t down_count;    /* of those, the ones to show as offline replicas */
+    bool is_offline;       /* too few have been in sync for longer than an election takes */
+};
+
+/* Numbers of partitions, in all topics. The offline ones are also under-replicated. */
+struct backend_health {
+    bool is_known; /* false also for a backend without replicas */
+    int64_t under_replicated_count, offline_count;
+};
+
 struct backend_topic {
     struct str name;
     struct uuid id; /* zero: the backend has none */
@@ -93,6 +112,8 @@ struct backend_topic {
     /* Only with with_settings. settings: what clients have set. defaults: those of the storage that differ from this server's. */
     struct backend_setting *settings, *defaults;
     int32_t settings_count, defaults_count;
+    /* Only with with_replicas: one for each partition. NULL: all replicas are in sync. */
+    const struct backend_partition_health *health;
 };
 
 /* Find topics, or list them all in name order. Statuses also as backend_create. */
@@ -220,7 +241,8 @@ struct backend_append {
     int32_t parts_count;
     bool durable; /* acks -1: done when the records are as safe as the backend's settings say */
     bool zstd_allowed;
-    bool overlaps; /* the client may send later batches before it reads the result of these */
+    bool overlaps;   /* the client may send later batches before it reads the result of these */
+    bool is_refused; /* only with CLUSTER=on: the parts fail with ST_UNAVAILABLE (D4-32) */
     /* A number for the client's connection, higher for a newer one; 0: none. A producer on a new connection knows what failed on the old one. */
     uint64_t connection;
     const bool *client_has_left; /* NULL, or borrowed: true once the connection or its input has ended */
@@ -363,11 +385,12 @@ struct backend_producers {
 /*
  * Commit offsets of one group. They are on stable storage when the call is done (bridge: as the Iggy server says). Commits of a group for one partition that
  * were started on one loop are made in that order. ST_UNAVAILABLE: not started at deadline_ms. ST_TOO_BIG: the metadata. ST_POLICY: a limit for stored offsets is reached.
+ * That order holds among commits by name, and among commits by id. An offset by id never reaches a later topic of the same name (D12-1).
  */
 struct backend_commit_part {
     struct backend_part;
     int64_t offset; /* as the client sends it, without a range check; negative: delete the committed offset */
-    /* Stored by the embedded log, and with CLUSTER=on. */
+    /* Stored by the embedded log, and with CLUSTER=on. Otherwise as D12-43 says. */
     int32_t leader_epoch;
     struct str metadata;
 };
@@ -383,7 +406,10 @@ struct backend_commit {
     int64_t keep_longer_ms; /* at least 0: the age of the offsets begins this much later */
 };
 
-/* Read committed offsets. ST_OK with offset -1: there is none, or no such topic (D12-12). With another status it is unknown (D12-13). */
+/*
+ * Read committed offsets. ST_OK with offset -1: there is none, or no topic has this name (D12-12). With another status it is unknown (D12-13).
+ * All parts of a call have names, or all have ids. The results of `all` have both.
+ */
 struct backend_committed_part {
     struct backend_part;
     int32_t leader_epoch;
@@ -397,7 +423,8 @@ struct backend_committed {
     bool all; /* out: parts, for all partitions with an offset, in topic and partition order */
     struct backend_committed_part *parts;
     int32_t parts_count;
-    enum status status; /* with all: ST_OK if the list is complete */
+    enum status status; /* with all: ST_OK if the list is complete; a part can still fail (D12-44) */
+    int64_t asked_ms;   /* with all: a topic whose first commit is later may be left out; monotonic, 0: now */
 };
 
 /* List the groups that have committed offsets, in name order. Or delete all offsets of one group (Kafka DeleteGroups); ST_NO_GROUP: it has none. */
@@ -455,7 +482,8 @@ struct backend_check {
     int64_t deadline_ms; /* an Iggy server without an answer by then is not reachable */
     const char *summary; /* a clause without names and addresses, static text; NULL: no problem */
     char problem[BACKEND_PROBLEM_BYTES]; /* the same with all details */
-    bool has_reached_iggy; /* of the bridge: the server has answered, and a cluster has its quorum */
+    bool has_reached_iggy;        /* of the bridge: the server has answered, and a cluster has its quorum */
+    struct backend_health health; /* only the bridge sets it */
 };
 
 struct backend_partition_usage {
@@ -532,6 +560,7 @@ struct backend_ops {
 struct backend {
     const struct backend_ops *ops;
     struct coordination *coordination; /* coordination.h; NULL: the backend stores no members */
+    struct group_locks *locks;         /* group_locks.h; NULL: no other server has the same groups */
     int32_t
         leader_epoch; /* of all partitions; constant (D4-1). With CLUSTER=on, coordination has the epoch */
 };

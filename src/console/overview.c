@@ -96,6 +96,13 @@ static json_t *disk_show(const struct backend_usage *u) {
                         {"size_bytes", shown_count(u->disk_size_bytes)});
 }
 
+static json_t *health_show(const struct backend_health *health) {
+    if (!health->is_known)
+        return json_null();
+    return SHOWN_OBJECT({"under_replicated", shown_count(health->under_replicated_count)},
+                        {"offline", shown_count(health->offline_count)});
+}
+
 json_t *route_overview(struct visit *v) {
     struct kafka *k = v->kafka;
     struct backend_check check;
@@ -120,5 +127,6 @@ json_t *route_overview(struct visit *v) {
         {"most_rebalances", groups ? rebalancing_show(&rows) : json_null()},
         {"disk", sees_server && topics ? disk_show(&topics->usage) : json_null()},
         {"iggy_nodes", sees_server && v->iggy ? nodes_show(v->iggy, !problem) : json_null()},
+        {"partition_health", sees_server ? health_show(&check.health) : json_null()},
         {"traffic", sees_server ? traffic_show(v) : json_null()}, {"refused", refusals_show(v)});
 }

@@ -108,8 +108,9 @@ struct consumer_topic *consumer_topic_named(const struct group *g, struct str na
 
 struct group_member *partition_owner(const struct group *g, uint64_t key); /* NULL: none */
 void partition_own(struct group *g, uint64_t key, struct group_member *m); /* NULL: releases it */
-/* Whether the member owns the partition, and got it in this epoch or earlier. */
-bool consumer_owns_since(const struct group_member *m, struct str topic, int32_t part, int32_t epoch);
+/* Whether the member owns the partition, and got it in this epoch or earlier. False if t is NULL. */
+bool consumer_owns_since(const struct group_member *m, const struct consumer_topic *t, int32_t part,
+                         int32_t epoch);
 /* Releases all partitions of the list, and empties it. */
 void partitions_release(struct group *g, struct partitions *p);
 

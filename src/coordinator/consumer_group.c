@@ -73,9 +73,10 @@ static struct group_times consumer_times(const struct group *g) {
 static bool has_kept_partitions(const struct group_member *m, const struct group_check *check) {
     bool has_kept = !member_is_classic(m) && check->generation > 0 && check->generation < m->epoch;
     for (int32_t i = 0; has_kept && i < check->parts_count; i++) {
-        struct str topic;
-        const int32_t part = check->part_at(check, i, &topic);
-        has_kept = consumer_owns_since(m, topic, part, check->generation);
+        const struct group_commit_part p = check->part_at(check, i);
+        const struct consumer_topic *t = p.topic.len < 0 ? consumer_topic_find(m->group, &p.topic_id)
+                                                         : consumer_topic_named(m->group, p.topic);
+        has_kept = consumer_owns_since(m, t, p.part, check->generation);
     }
     return has_kept;
 }

@@ -185,6 +185,12 @@ enum status coordinator_restore(struct coordinator *c, struct str group, struct 
 /* The results of `place` have changed. Drops the groups of other servers, and ends their waiting calls. */
 void coordinator_moved(struct coordinator *c, int64_t now_ms);
 
+/* Whether the group has a member, or has given out an id with which one is about to join. */
+bool coordinator_serves(const struct coordinator *c, struct str group);
+
+/* Another server has taken the group. Drops it, and ends its waiting calls with GROUP_NOT_COORDINATOR. */
+void coordinator_drop(struct coordinator *c, struct str group, int64_t now_ms);
+
 /* The first field of each call. */
 struct group_call {
     void (*done)(struct group_call *call); /* set by the caller; container_of leads to its own struct */
@@ -327,6 +333,12 @@ struct group_leave {
 };
 void coordinator_leave(struct coordinator *c, struct group_leave *leave, int64_t now_ms);
 
+struct group_commit_part {
+    struct str topic; /* len -1: topic_id names the topic */
+    struct uuid topic_id;
+    int32_t part;
+};
+
 /* Whether an OffsetCommit or OffsetFetch request is allowed. D11-65, D11-95. A commit extends the member's session. */
 struct group_check {
     struct group_call call;
@@ -335,9 +347,9 @@ struct group_check {
     bool fetch;         /* OffsetFetch: checks only members of consumer groups; member may have length -1 */
     bool knows_epochs;  /* v9 and later of both */
 
-    /* The partitions of a commit. part_at sets the topic, and returns the partition; only during the call. */
+    /* The partitions of a commit. part_at may be called only during the call. */
     int32_t parts_count;
-    int32_t (*part_at)(const struct group_check *check, int32_t index, struct str *topic_out);
+    struct group_commit_part (*part_at)(const struct group_check *check, int32_t index);
 
     int32_t session_ms; /* as in group_heartbeat; 0 with GROUP_OK: allowed without being a member */
 };

@@ -51,3 +51,16 @@ void coordinator_moved(struct coordinator *c, int64_t now_ms) {
         if (group_place_check(c->groups.rows[i]) == GROUP_NOT_COORDINATOR)
             group_drop(c->groups.rows[i]);
 }
+
+bool coordinator_serves(const struct coordinator *c, struct str group) {
+    const struct group *g = group_find(c, group);
+    return g && (g->members.count > 0 || g->unclaimed.count > 0);
+}
+
+void coordinator_drop(struct coordinator *c, struct str group, int64_t now_ms) {
+    (void)coordinator_tick(c, now_ms);
+
+    struct group *g = group_find(c, group);
+    if (g)
+        group_drop(g);
+}

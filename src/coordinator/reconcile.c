@@ -22,8 +22,8 @@ void partition_own(struct group *g, uint64_t key, struct group_member *m) {
         *owner = (struct partition_holder){m, g->epoch};
 }
 
-bool consumer_owns_since(const struct group_member *m, struct str topic, int32_t part, int32_t epoch) {
-    const struct consumer_topic *t = consumer_topic_named(m->group, topic);
+bool consumer_owns_since(const struct group_member *m, const struct consumer_topic *t, int32_t part,
+                         int32_t epoch) {
     return t && part >= 0 && part < t->owners_room && t->owners[part].member == m &&
            t->owners[part].since_epoch <= epoch;
 }

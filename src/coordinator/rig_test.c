@@ -208,10 +208,9 @@ enum group_outcome leave_who(struct rig *r, struct who who) {
 
 static const char *committed_parts;
 
-static int32_t committed_part_at(const struct group_check *check, int32_t index, struct str *topic_out) {
+static struct group_commit_part committed_part_at(const struct group_check *check, int32_t index) {
     (void)check;
-    *topic_out = STR("t");
-    return committed_parts[index] - '0';
+    return (struct group_commit_part){.topic = STR("t"), .part = committed_parts[index] - '0'};
 }
 
 enum group_outcome check_who(struct rig *r, struct who who) {

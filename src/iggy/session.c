@@ -84,9 +84,11 @@ enum status iggy_session_connected(struct iggy_session *s, const uint8_t random[
                                                    .bind_secret = s->identity.secret};
         return own_start(s, IGGY_CMD_bind_session, &bind);
     }
-    memcpy(s->identity.client.b, random, sizeof s->identity.client.b);
-    memcpy(s->identity.secret.b, random + 16, sizeof s->identity.secret.b);
-    memcpy(s->identity.checksum_seed.b, random + 48, sizeof s->identity.checksum_seed.b);
+    if (!s->repeats_login) {
+        memcpy(s->identity.client.b, random, sizeof s->identity.client.b);
+        memcpy(s->identity.secret.b, random + 16, sizeof s->identity.secret.b);
+        memcpy(s->identity.checksum_seed.b, random + 48, sizeof s->identity.checksum_seed.b);
+    }
     s->identity.client.b[15] |= 1; /* neither may be 0 */
     s->identity.checksum_seed.b[15] |= 1;
     s->phase = IGGY_LOGGING_IN;

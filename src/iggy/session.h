@@ -112,6 +112,7 @@ struct iggy_session {
     enum iggy_phase phase;
     uint32_t version;
     struct iggy_identity identity;
+    bool repeats_login; /* set by the caller: a login uses the client id and the secret of `identity` */
     struct iggy_numbers *numbers;
     struct link queued, queued_bulk, sent, failed;
     bool was_bulk; /* the call that was sent last */

@@ -11,20 +11,34 @@
 static void step_open(struct op *op) {
     struct blocking *b = container_of(op, struct blocking, step.begin);
     b->status = iggy_client_new(&b->settings, &b->client);
+    if (!b->status && b->settings.kept)
+        kept_sessions_prepare(b->settings.kept, b->client);
     loop_call_end(&b->step);
 }
 
-enum status blocking_open(struct blocking *b, const struct iggy_client_settings *settings) {
-    *b = (struct blocking){.settings = *settings};
-    loop_call_init(&b->step);
+static enum status loop_open(struct blocking *b) {
+    if (b->settings.kept) {
+        b->loop = kept_sessions_loop(b->settings.kept);
+        return ST_OK;
+    }
+
     enum status st = loop_new(LOOP_INDEX, &b->loop);
     if (!st)
         st = loop_start(b->loop);
     if (st) {
         loop_free(b->loop);
         b->loop = NULL;
-        return st;
     }
+    return st;
+}
+
+enum status blocking_open(struct blocking *b, const struct iggy_client_settings *settings) {
+    *b = (struct blocking){.settings = *settings};
+    loop_call_init(&b->step);
+    const enum status st = loop_open(b);
+    if (st)
+        return st;
+
     b->settings.loop = b->loop;
     loop_call_run(&b->step, b->loop, step_open);
     return b->status;
@@ -82,6 +96,13 @@ static void on_closed(struct op *op) {
 
 static void step_close(struct op *op) {
     struct blocking *b = container_of(op, struct blocking, step.begin);
+    if (b->settings.kept && kept_sessions_take(b->settings.kept, b->client)) {
+        loop_call_end(&b->step);
+        return;
+    }
+
+    if (b->hands_over)
+        iggy_client_hand_over(b->client);
     op_init(&b->closed, b->loop, on_closed);
     iggy_client_close(b->client, &b->closed);
 }
@@ -90,8 +111,9 @@ void blocking_close(struct blocking *b) {
     iggy_request_release(&b->request);
     if (b->client)
         loop_call_run(&b->step, b->loop, step_close);
-    if (b->loop)
+    if (b->loop && !b->settings.kept) {
         loop_stop(b->loop);
-    loop_free(b->loop);
+        loop_free(b->loop);
+    }
     loop_call_release(&b->step);
 }

@@ -9,7 +9,7 @@
 #include "net/loop_call.h"
 
 struct blocking {
-    struct loop *loop;          /* owned, as the client */
+    struct loop *loop;          /* owned, as the client; with settings.kept it is borrowed */
     struct iggy_client *client; /* used on its loop only */
     struct iggy_client_settings settings;
     struct op closed;
@@ -19,6 +19,7 @@ struct blocking {
     struct loop_call step; /* what runs next on the loop */
     enum status status;    /* of the last step */
     bool at_leader;        /* the caller may set it after blocking_open, for all requests (request.h) */
+    bool hands_over;       /* the same: blocking_close calls iggy_client_hand_over */
 
     /* After blocking_connect. */
     uint32_t version;
@@ -41,5 +42,6 @@ enum status blocking_connect(struct blocking *b, int64_t deadline_ms) MUST_USE;
 /* One request; in: as iggy_client_call. It connects if need be. Afterwards b->request has the answer, or the reason why there is none. */
 void blocking_call(struct blocking *b, uint32_t code, const void *in, int64_t deadline_ms);
 
-void blocking_close(struct blocking *b); /* logs out */
+/* Logs out, unless the session is kept or handed over. */
+void blocking_close(struct blocking *b);
 #endif

@@ -3,6 +3,7 @@
  *
  *   router.c blocking.c   the sessions of a loop; one session for a thread that may block
  *   watcher.c             checks each node
+ *   kept_sessions.c       the sessions of checks of passwords, between two checks
  *   iggy_client.c         a session
  *   request.c targets.c   carry out the steps of routing/; the partition that a request is for
  *   overdue.c             a request that was sent, and has no response in time
@@ -34,17 +35,25 @@ struct own_password {
     struct work work;
 };
 
+/* Between iggy_client_hand_over and the watcher's first client. Zeroed: none. */
+struct handed_session {
+    struct iggy_identity identity;
+    struct iggy_numbers numbers;
+    uint32_t history;
+};
+
 struct iggy_cluster {
     struct tls *tls;
     const char *tls_name;
-    pthread_mutex_t lock; /* protects the next six */
+    pthread_mutex_t lock; /* protects the next seven */
+    struct handed_session handed;
     struct own_password password;
     struct routing routing;
     struct round_trip round_trips[ROUTING_NODES_MAX];
     char failure[IGGY_FAILURE_BYTES];
     int32_t unusable_count;                                             /* nodes of the last list */
     char server_versions[ROUTING_NODES_MAX][IGGY_SERVER_VERSION_BYTES]; /* of each node's last login */
-    _Atomic int64_t troubled_ms, round_trip_us;
+    _Atomic int64_t troubled_ms, restored_ms, round_trip_us;
     _Atomic bool is_own_listener;
     _Atomic bool moved[4096]; /* moved.h; by target_key */
     struct known_host hosts[ROUTING_NODES_MAX];
@@ -79,8 +88,14 @@ struct iggy_client {
     bool is_own_user;                       /* password.h applies to it */
     char password[IGGY_OWN_PASSWORD_BYTES]; /* for config, after a change */
     struct iggy_identity identity;          /* of the last login */
+    uint32_t history;                       /* that of the routing at that login */
+    int64_t unbound_ms;                     /* since then the server has refused to bind it; 0: it has not */
     struct iggy_numbers numbers;
     uint32_t next_version; /* that a server has asked for; 0: the cluster's */
+
+    struct iggy_identity repeated; /* of a kept session, without its number; zeroed: none */
+    bool repeats_login;            /* the next login uses `repeated` */
+    bool is_kept;                  /* by kept_sessions.c: it has no name and password, and never logs in */
 
     struct iggy_connection *connections[ROUTING_NODES_MAX]; /* owned; by node */
     int32_t connections_count;
@@ -140,6 +155,16 @@ enum refusal_state {
 /* What follows from the client's last refused login. */
 enum refusal_state client_refusal(const struct iggy_client *c, int64_t now_ms);
 
+/* ---- kept_sessions.c; on its loop ---- */
+
+struct loop *kept_sessions_loop(const struct kept_sessions *s); /* any thread */
+
+/* For a new client: its login repeats the identity that is kept for its name, if there is one. */
+void kept_sessions_prepare(struct kept_sessions *s, struct iggy_client *c);
+
+/* Takes ownership of a client whose caller has finished. False: it is not kept, and the caller closes it. */
+bool kept_sessions_take(struct kept_sessions *s, struct iggy_client *c) MUST_USE;
+
 /* ---- iggy_client.c ---- */
 
 /*
@@ -147,6 +172,9 @@ enum refusal_state client_refusal(const struct iggy_client *c, int64_t now_ms);
  * connection of that login. NULL: no connection may be begun now, or no memory.
  */
 struct iggy_connection *client_connection(struct iggy_client *c, int32_t node);
+
+/* Drops all connections, so that iggy_client_close does not end the session. */
+void client_disconnect(struct iggy_client *c);
 
 /* Posts the last step when the client is being closed and nothing of it is left. */
 void client_check_gone(struct iggy_client *c);
@@ -196,6 +224,13 @@ bool request_is_abandoned(const struct iggy_request *r);
 
 /* The partition of a request, or the first one of a FetchMessages. False: it names none. */
 bool target_of(uint32_t code, const void *in, struct iggy_get_partition_route_req *out) MUST_USE;
+
+static inline bool target_is_located(uint32_t code) {
+    return code == IGGY_LOCATE || code == IGGY_LOCATE_WRITER;
+}
+
+/* Whether each partition of a FetchMessages has replayed its log at the request's node. With the lock. */
+bool targets_have_replayed(const struct routing *routing, const struct iggy_request *r);
 
 /* For routing_call.key. */
 uint64_t target_key(const struct iggy_get_partition_route_req *target);

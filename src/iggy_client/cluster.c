@@ -101,10 +101,17 @@ int32_t iggy_cluster_nodes(struct iggy_cluster *c, struct iggy_node_view out[IGG
         if (r->members_count > 0 ? !n->is_member : !n->is_seed)
             continue;
         address_print(str_of(n->address.host), n->address.port, out[count].address, sizeof out->address);
+        out[count].replica = n->replica;
         out[count++].state = node_state(r, i);
     }
     cluster_unlock(c);
     return count;
+}
+
+uint32_t iggy_cluster_restarted(struct iggy_cluster *c, int64_t since_ms) {
+    const uint32_t ids = routing_restarted(cluster_lock(c), since_ms);
+    cluster_unlock(c);
+    return ids;
 }
 
 bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_bytes) {
@@ -141,6 +148,10 @@ void iggy_cluster_set_contact(struct iggy_cluster *c, enum iggy_contact contact)
 
 int64_t iggy_cluster_troubled_ms(struct iggy_cluster *c) {
     return c->troubled_ms;
+}
+
+int64_t iggy_cluster_restored_ms(struct iggy_cluster *c) {
+    return c->restored_ms;
 }
 
 void iggy_cluster_failure(struct iggy_cluster *c, char out[IGGY_FAILURE_BYTES]) {

@@ -37,10 +37,14 @@ int32_t iggy_cluster_nodes_count(struct iggy_cluster *c);
 struct iggy_node_view {
     char address[ADDRESS_TEXT_BYTES];
     const char *state; /* "up", "down", "outvoted", or "unknown" for an address that is not in use */
+    uint8_t replica;   /* its id, if it is a member */
 };
 
 /* The members of a cluster, or else the addresses of the settings. Returns their number. */
 int32_t iggy_cluster_nodes(struct iggy_cluster *c, struct iggy_node_view out[IGGY_NODES_MAX]);
+
+/* The iggy_replica_bit of each member that has stopped or started since that monotonic time. 0 with 0.11. */
+uint32_t iggy_cluster_restarted(struct iggy_cluster *c, int64_t since_ms);
 
 /* False: the nodes have had no common leader for longer than an election takes; why_out says so in English. */
 bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_bytes) MUST_USE;
@@ -59,6 +63,9 @@ void iggy_cluster_set_contact(struct iggy_cluster *c, enum iggy_contact contact)
 
 /* When a connection has last failed or was lost, or else when c was made; monotonic. */
 int64_t iggy_cluster_troubled_ms(struct iggy_cluster *c);
+
+/* When Iggy was last found with an older or a new data directory (G-71); monotonic. 0: never. Takes no lock. */
+int64_t iggy_cluster_restored_ms(struct iggy_cluster *c);
 
 /*
  * The network's round trip to the node that has answered last (round_trip.h); 0: none has. It follows a

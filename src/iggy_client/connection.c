@@ -25,6 +25,7 @@
 #define REFUSED_MS        1000  /* between a refused login and the next one */
 #define LOGOUT_MS         2000  /* */
 #define EPOCH_MS          250   /* between two checks whether the watcher has given up the node */
+#define UNBOUND_MS        2500  /* of refused bindings; Iggy itself holds one for 3 s before it refuses */
 #define TRANSFER_MS       30000 /* without progress in a response or a request */
 #define TRUSTED_BYTES_MAX ((uint32_t)2 << 20) /* so that the usual page is not moved while it arrives */
 #define FRAME_SIZE_OFFSET 48
@@ -91,9 +92,11 @@ static void connection_report(const struct iggy_connection *k, enum routing_resu
     struct routing *routing = cluster_lock(cluster);
     const struct iggy_address node = routing->nodes[k->attempt.node].address;
     if (k->was_ready)
-        routing_on_disconnect(routing);
+        routing_on_disconnect(routing, k->attempt.node);
     else
         routing_on_attempt(routing, &k->attempt, result, loop_now_ms(loop_of(k)));
+    if (k->was_ready && k->attempt.watches && k->session.end != IGGY_END_SILENT)
+        routing_on_close(routing, k->attempt.node, loop_now_ms(loop_of(k)));
     if (result == ROUTING_CONNECTED)
         routing->version = k->session.version;
     if (why && !c->settings.quiet)
@@ -149,25 +152,48 @@ static void connection_report_refusal(const struct iggy_connection *k, uint32_t 
     connection_report(k, ROUTING_UNDECIDED, why);
 }
 
+/* Whether binding has been refused for so long that the session must be of a lost history (G-71). */
+static bool connection_gives_up_session(const struct iggy_connection *k) {
+    struct iggy_client *c = k->client;
+    if (k->attempt.logs_in || k->session.end != IGGY_END_BUSY || c->ready != 0)
+        return false;
+
+    /* A follower that lags refuses a live session too. */
+    const struct routing *routing = cluster_lock(c->settings.cluster);
+    const bool is_current = routing->members_count == 0 || routing->leader.primary == k->attempt.node;
+    cluster_unlock(c->settings.cluster);
+    if (!is_current)
+        return false;
+
+    c->unbound_ms = c->unbound_ms != 0 ? c->unbound_ms : k->attempt.began_ms;
+    return loop_now_ms(loop_of(k)) - c->unbound_ms >= UNBOUND_MS;
+}
+
 /* The socket was connected, and is closed now. */
 static void connection_report_end(const struct iggy_connection *k) {
     struct iggy_client *c = k->client;
     const struct iggy_session *s = &k->session;
     bool is_silent = s->end == IGGY_END_SILENT;
-    bool session_ended = s->end == IGGY_END_SESSION || s->end == IGGY_END_VERSION;
+    bool session_ended =
+        s->end == IGGY_END_SESSION || s->end == IGGY_END_VERSION || connection_gives_up_session(k);
     char why[IGGY_FAILURE_BYTES];
 
     if (session_ended && s->identity.session == c->identity.session)
         c->identity.session = 0;
+
+    /* The repeated session has ended, or is another user's. A login with a new identity follows at once. */
+    const bool is_stale = s->repeats_login && s->end == IGGY_END_SESSION;
+    c->repeats_login &= !is_stale;
 
     /* Only the first change of the version is free of a pause, so that no server causes a circle. */
     bool is_first_change = s->end == IGGY_END_VERSION && c->next_version == 0;
     c->next_version = s->end == IGGY_END_VERSION ? s->version : 0;
 
     if (k->was_ready) {
-        if (!c->closed)
+        if (!c->closed && !c->is_kept)
             connection_report(k, ROUTING_UNDECIDED, is_silent ? "no answer" : "the connection was lost");
-    } else if (c->closed || k->is_outdated || is_first_change || (session_ended && !k->attempt.logs_in)) {
+    } else if (c->closed || k->is_outdated || is_first_change || is_stale ||
+               (session_ended && !k->attempt.logs_in)) {
         connection_report(k, ROUTING_UNDECIDED, NULL);
     } else if (s->end == IGGY_END_REFUSED) {
         connection_report_refusal(k, s->end_code);
@@ -201,6 +227,24 @@ static void connection_continue_waiting(struct iggy_connection *k) {
         request_continue(container_of(l, struct iggy_request, waiting_link));
 }
 
+/* The reply to a repeated login may have the old commit of its session, so it shows no restore. */
+static void connection_take_login(const struct iggy_connection *k) {
+    struct iggy_client *c = k->client;
+    struct routing *routing = cluster_lock(c->settings.cluster);
+    const bool has_gone_back = k->session.version >= IGGY_0_12_0 && !k->session.repeats_login &&
+                               routing_on_login(routing, &k->attempt, c->numbers.watermark);
+    c->history = routing->history;
+    if (has_gone_back)
+        c->settings.cluster->restored_ms = loop_now_ms(loop_of(k));
+    cluster_unlock(c->settings.cluster);
+
+    c->identity = k->session.identity;
+    if (has_gone_back)
+        log_line(LOG_WARN, "iggy",
+                 "Iggy has returned with an older or a new data directory; all later records and commits are "
+                 "gone");
+}
+
 static void connection_on_ready(struct iggy_connection *k, struct bytes nodes) {
     struct iggy_client *c = k->client;
     connection_report(k, ROUTING_CONNECTED, "");
@@ -216,7 +260,8 @@ static void connection_on_ready(struct iggy_connection *k, struct bytes nodes) {
     if ((c->ever_ready & bit_of(k)) && c->settings.metrics)
         counter_add(&c->settings.metrics->reconnects, 1);
     if (k->attempt.logs_in)
-        c->identity = k->session.identity;
+        connection_take_login(k);
+    c->unbound_ms = 0;
     c->next_version = 0;
     c->ready |= bit_of(k);
     c->ever_ready |= bit_of(k);
@@ -496,6 +541,9 @@ enum status connection_start(struct iggy_client *c, const struct routing_attempt
     iggy_session_init(&k->session, &c->config, version, &c->numbers);
     if (!attempt->logs_in)
         k->session.identity = c->identity;
+    k->session.repeats_login = attempt->logs_in && c->repeats_login && version >= IGGY_0_12_2;
+    if (k->session.repeats_login)
+        k->session.identity = c->repeated;
 
     const struct connector_settings connector = {.loop = loop,
                                                  .protocol = &protocol,

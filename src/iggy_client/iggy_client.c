@@ -29,11 +29,15 @@ struct iggy_connection *client_connection(struct iggy_client *c, int32_t node) {
     if (login && now_ms - login->attempt.began_ms < ROUTING_MOVE_MS) /* later: its node may hang */
         return login;
 
+    struct routing *routing = cluster_lock(cluster);
+    if (c->history != routing->history && c->ready == 0)
+        c->identity.session = 0; /* G-71 */
+
     struct routing_attempt attempt = {.node = node,
                                       .rank = c->settings.rank,
                                       .watches = c->settings.watches,
                                       .logs_in = version < IGGY_0_12_0 || c->identity.session == 0};
-    bool may_connect = routing_may_connect(cluster_lock(cluster), &attempt, now_ms);
+    bool may_connect = !(attempt.logs_in && c->is_kept) && routing_may_connect(routing, &attempt, now_ms);
     cluster_unlock(cluster);
 
     if (may_connect && connection_start(c, &attempt, version)) {
@@ -41,6 +45,12 @@ struct iggy_connection *client_connection(struct iggy_client *c, int32_t node) {
         cluster_unlock(cluster);
     }
     return c->connections[node];
+}
+
+void client_disconnect(struct iggy_client *c) {
+    for (int32_t i = 0; i < ROUTING_NODES_MAX; i++)
+        if (c->connections[i])
+            connection_drop(c->connections[i]);
 }
 
 /* --- life --- */
@@ -90,6 +100,29 @@ void iggy_client_close(struct iggy_client *c, struct op *done) {
     client_check_gone(c);
 }
 
+void iggy_client_hand_over(struct iggy_client *c) {
+    struct iggy_cluster *cluster = c->settings.cluster;
+    assert(c->is_own_user && !c->closed);
+    if (c->identity.session == 0 || iggy_cluster_version(cluster) < IGGY_0_12_0)
+        return;
+
+    (void)cluster_lock(cluster);
+    cluster->handed =
+        (struct handed_session){.identity = c->identity, .numbers = c->numbers, .history = c->history};
+    cluster_unlock(cluster);
+    client_disconnect(c);
+}
+
+static void client_take_over(struct iggy_client *c) {
+    struct iggy_cluster *cluster = c->settings.cluster;
+    (void)cluster_lock(cluster);
+    c->identity = cluster->handed.identity;
+    c->numbers = cluster->handed.numbers;
+    c->history = cluster->handed.history;
+    cluster->handed = (struct handed_session){0};
+    cluster_unlock(cluster);
+}
+
 enum status iggy_client_new(const struct iggy_client_settings *settings, struct iggy_client **out) {
     assert((settings->rank == LOGIN_SPARE) == (settings->shared != NULL));
     struct iggy_client *c = mem_take_zeroed(1, sizeof *c);
@@ -111,6 +144,8 @@ enum status iggy_client_new(const struct iggy_client_settings *settings, struct 
     for (int i = 0; i < CLIENT_WRITE_BUCKETS; i++)
         list_init(&c->writes[i]);
     op_init(&c->gone, settings->loop, client_on_gone);
+    if (settings->watches)
+        client_take_over(c);
     *out = c;
     return ST_OK;
 }

@@ -8,6 +8,8 @@
 
 #include "iggy_client/request.h"
 
+struct kept_sessions;
+
 /* Everything is borrowed until the client is closed. */
 struct iggy_client_settings {
     struct loop *loop;
@@ -23,6 +25,9 @@ struct iggy_client_settings {
 
     /* With LOGIN_SPARE: the client that takes the requests for which this one has no connection. */
     struct iggy_client *shared;
+
+    /* NULL, or with LOGIN_CHECK and blocking_open: these keep the session for the next check (kept_sessions.h). */
+    struct kept_sessions *kept;
 };
 
 /* Does not connect yet. ST_NO_MEMORY. */
@@ -30,6 +35,12 @@ enum status iggy_client_new(const struct iggy_client_settings *settings, struct 
 
 /* Ends all requests with ST_CANCELED, and logs out, within 2 s. The client is freed when done runs. */
 void iggy_client_close(struct iggy_client *c, struct op *done);
+
+/*
+ * Call it just before iggy_client_close, for a client of the gateway's own user. With protocol 0.12 the session
+ * then does not end, and the watcher continues it (G-3).
+ */
+void iggy_client_hand_over(struct iggy_client *c);
 
 /* Starts a request. code: enum iggy_command_code. in: the struct of the command's request; NULL: no body. */
 void iggy_client_call(struct iggy_client *c, struct iggy_request *r, uint32_t code, const void *in);

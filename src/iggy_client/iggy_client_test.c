@@ -549,6 +549,12 @@ TEST(the_answer_of_a_cancelled_call_is_dropped) {
 TEST(a_cancelled_fetch_of_0_12_is_cancelled_at_the_server) {
     struct rig_call fetch, read;
     start_ready(IGGY_0_12_2, (struct rig_options){0});
+    rig_call(&rig, &read, IGGY_CMD_send_messages, NULL, LONG_MS); /* shows that the partition has replayed */
+    peer_expect(&peer, IGGY_CMD_send_messages);
+    peer_answer(&peer, 0, NULL);
+    CHECK_EQ(rig_wait(&read), ST_OK);
+    rig_release(&read);
+
     rig_call(&rig, &fetch, IGGY_CMD_fetch_messages, NULL, LONG_MS);
     peer_expect(&peer, IGGY_CMD_fetch_messages);
     uint64_t number = peer.h.request;

@@ -120,8 +120,9 @@ static void peer_send(const struct peer *p, struct iggy_header *h, const struct 
 void peer_answer_to(struct peer *p, const struct iggy_request_header *request, uint32_t code,
                     const void *msg) {
     const struct iggy_command *c = iggy_command_of(request, p->version);
-    struct iggy_header h = {.frame = {.kind = IGGY_REPLY},
-                            .reply = {.request = request->request, .operation = request->operation}};
+    struct iggy_header h = {
+        .frame = {.kind = IGGY_REPLY},
+        .reply = {.request = request->request, .operation = request->operation, .commit = p->commit}};
     struct wbuf body;
     wbuf_init(&body, ANSWER_BYTES);
     CHECK(c != NULL);

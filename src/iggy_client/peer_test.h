@@ -17,6 +17,7 @@ struct peer {
     int listen_fd, fd; /* -1: none */
     int port;
     uint32_t version;             /* of the layouts that it answers in */
+    uint64_t commit;              /* of its responses */
     struct iggy_request_header h; /* of the request that was taken last */
     uint8_t body[PEER_BODY_BYTES_MAX];
     size_t body_bytes;

@@ -2,7 +2,7 @@
  *   [a write waits for earlier ones] -> request_continue -> [pause, or connection] -> request_send
  *                                             ^-- request_on_answer, request_on_failed <--+--> over -> done
  *
- * A request that needs a route sends the question itself, in place of its own command. It is over when its
+ * A request that needs a route or a probe sends that itself, in place of its own command. It is over when its
  * outcome is known. No step follows before its frame was written, because the frame borrows its memory.
  */
 #include "base/clock.h"
@@ -16,6 +16,12 @@
 #define CONFIRMATION_BYTES_MAX 512
 #define BODY_BYTES_MAX         ((size_t)IGGY_FRAME_BYTES_MAX - IGGY_HEADER_BYTES)
 #define POLL_MS_MAX            100 /* between two questions whether a connection may be begun */
+
+/* Iggy refuses a write whose number is this far below that of a stored one of its session and partition. */
+#define NUMBERS_WINDOW 128
+
+/* A probe deletes the offset of this consumer, which never has one. */
+#define PROBE_CONSUMER "iggy-gateway-kafka-probe"
 
 static void request_on_timer(struct timer *t);
 
@@ -34,6 +40,8 @@ void request_set_timer(struct iggy_request *r, int64_t due_ms) {
 }
 
 static void request_wait(struct iggy_request *r, int64_t until_ms) {
+    if (r->routing.witness_until_ms != 0 && r->routing.witness_until_ms < until_ms)
+        until_ms = r->routing.witness_until_ms;
     request_set_timer(r, until_ms < r->deadline_ms ? until_ms : r->deadline_ms);
 }
 
@@ -94,6 +102,10 @@ static void request_end(struct iggy_request *r, enum status st) {
     if (st)
         r->code = 0;
 
+    /* A proxy may still hold this write. It must not take effect after the next one (G-72). */
+    if (r->routing.writes && r->may_have_landed && (st || r->code != 0) && r->version >= IGGY_0_12_0)
+        r->client->numbers.last_request += NUMBERS_WINDOW;
+
     timer_clear(loop_timers(r->op.loop), &r->timer);
     list_remove(&r->waiting_link);
     order_leave(r);
@@ -112,7 +124,12 @@ static void log_given_up(const struct iggy_request *r) {
     if (r->client->settings.quiet || r->copy > 0) /* the caller asks other copies, too */
         return;
 
-    if (r->code != 0)
+    if (r->code != 0 && r->action == ROUTING_PROBE && target_of(r->wanted, r->in, &target))
+        log_line_limited(LOG_WARN, "iggy",
+                         "a partition is not read before it takes writes; Iggy may still load it",
+                         LSTR("stream", target.stream.name), LSTR("topic", target.topic.name),
+                         LINT("partition", target.partition_id), LTEXT("error", iggy_error_name(r->code)));
+    else if (r->code != 0)
         log_line_limited(LOG_WARN, "iggy", "Iggy keeps refusing a request", LTEXT("host", node.host),
                          LINT("port", node.port), LTEXT("command", r->call.command->name),
                          LTEXT("error", iggy_error_name(r->code)));
@@ -152,16 +169,30 @@ static enum status request_encode_body(struct iggy_request *r, const void *in) {
     return st;
 }
 
+static bool request_asks_route(const struct iggy_request *r) {
+    return r->action == ROUTING_ASK_ROUTE || r->action == ROUTING_CONFIRM;
+}
+
 static enum status request_encode(struct iggy_request *r) {
     struct iggy_get_partition_route_req target;
+    struct iggy_delete_consumer_offset_req probe;
     uint32_t code = r->wanted;
     const void *in = r->in;
     if (r->action == ROUTING_ASK_NODES) {
         code = IGGY_CMD_get_cluster_metadata;
         in = NULL;
-    } else if (r->action == ROUTING_ASK_ROUTE && target_of(code, in, &target)) {
+    } else if (request_asks_route(r) && target_of(code, in, &target)) {
         code = IGGY_CMD_get_partition_route;
         in = &target;
+    } else if (r->action == ROUTING_PROBE && target_of(code, in, &target)) {
+        probe = (struct iggy_delete_consumer_offset_req){
+            .consumer = {.kind = IGGY_CONSUMER, .id = iggy_by_name(STR(PROBE_CONSUMER))},
+            .stream = target.stream,
+            .topic = target.topic,
+            .partition = {.present = true, .id = target.partition_id},
+            .ack = IGGY_ACK_QUORUM};
+        code = IGGY_CMD_delete_consumer_offset;
+        in = &probe;
     }
 
     const struct iggy_command *command = iggy_command_by_code(code, r->version);
@@ -207,7 +238,8 @@ static void request_send(struct iggy_request *r, struct iggy_connection *k, cons
 
     r->version = k->session.version;
     r->action = step->action;
-    if (step->action == ROUTING_SEND && !r->routing.has_context && !repeats)
+    if ((step->action == ROUTING_SEND || step->action == ROUTING_PROBE) && !r->routing.has_context &&
+        !repeats)
         r->context = step->context;
 
     enum status st = r->wanted == IGGY_LOG_IN ? ST_OK : request_encode(r);
@@ -216,10 +248,12 @@ static void request_send(struct iggy_request *r, struct iggy_connection *k, cons
         return;
     }
 
+    if (!step->names_operation)
+        r->call.context.metadata_op = 0;
     r->call.number = repeats ? r->sent_number : 0;
     r->connection = k;
     r->sent_us = clock_us();
-    request_wait(r, now_of(r) + ROUTING_ELECTION_MS);
+    request_wait(r, now_of(r) + (r->may_stall ? ROUTING_STALL_MS : ROUTING_ELECTION_MS));
     iggy_session_call(&k->session, &r->call);
     connection_wake(k);
 }
@@ -276,6 +310,19 @@ static void request_go(struct iggy_request *r, const struct routing_step *step) 
     }
 }
 
+/* The end of the earlier write or frame continues the request. A stall of that write may begin before. */
+static void request_queue(struct iggy_request *r) {
+    const struct routing *routing = cluster_lock(cluster_of(r));
+    const bool meets_stall = routing_meets_stall(routing, &r->routing, now_of(r));
+    const bool may_stall = routing->members_count > 0 && routing->version >= IGGY_0_12_0;
+    cluster_unlock(cluster_of(r));
+
+    if (meets_stall)
+        request_give_up(r, ST_UNAVAILABLE);
+    else
+        request_wait(r, may_stall ? now_of(r) + ROUTING_WATCH_MS : r->deadline_ms);
+}
+
 void request_continue(struct iggy_request *r) {
     int64_t now_ms = now_of(r);
     assert(!r->over && !r->connection);
@@ -293,21 +340,35 @@ void request_continue(struct iggy_request *r) {
     if (r->routing.writes && !link_in_list(&r->order_link) && now_ms >= r->routing.pause.until_ms)
         order_enter(r); /* it was blocked */
     if (r->is_behind || r->write.op.pending) {
-        request_wait(r, r->deadline_ms);
+        request_queue(r);
         return;
     }
 
     const struct iggy_client *shared = r->routing.in_doubt ? NULL : r->client->settings.shared;
     const uint64_t connected = r->client->ready | (shared ? shared->ready : 0);
-    const struct routing_step step =
-        routing_next(cluster_lock(cluster_of(r)), &r->routing, connected, now_ms);
+    struct routing *routing = cluster_lock(cluster_of(r));
+    const struct routing_step step = routing_next(routing, &r->routing, connected, now_ms);
+    r->may_stall = routing_may_stall(routing, &r->routing, step.action);
+    r->needs_locate =
+        step.action == ROUTING_SEND && r->routing.is_fetch && !targets_have_replayed(routing, r);
+    const bool is_of_lost_history =
+        r->routing.has_context && r->context.incarnation != 0 && r->routing.history != routing->history;
+    if (r->wanted == IGGY_CMD_store_consumer_offset && r->client->numbers.watermark < routing->group_deletion)
+        r->client->numbers.watermark = routing->group_deletion;
     cluster_unlock(cluster_of(r));
 
-    if (step.action == ROUTING_FAIL) {
+    if (is_of_lost_history) { /* another partition may have its incarnation now (G-71) */
+        r->needs_locate = false;
+        r->code = IGGY_ERR_HISTORY_UNAVAILABLE;
+        request_fail(r, ST_OK);
+    } else if (step.action == ROUTING_FAIL) {
         request_give_up(r, ST_UNAVAILABLE);
+    } else if (r->needs_locate) {
+        r->code = IGGY_ERR_TRANSIENT_NOT_ACCEPTED;
+        request_end(r, ST_OK);
     } else if (step.action == ROUTING_WAIT) {
         request_wait(r, step.until_ms);
-    } else if (step.action == ROUTING_SEND && r->wanted == IGGY_LOCATE) {
+    } else if (step.action == ROUTING_SEND && target_is_located(r->wanted)) {
         r->code = 0;
         request_end(r, ST_OK);
     } else {
@@ -389,10 +450,12 @@ static bool request_take_route(struct iggy_request *r, const struct iggy_outcome
         cluster_take_nodes(cluster_of(r), r->routing.node, r->version, o->payload, now_of(r)))
         return true;
 
-    bool has_route = has_payload && r->action == ROUTING_ASK_ROUTE &&
+    bool has_route = has_payload && request_asks_route(r) &&
                      !iggy_decode_body(r->call.command->answer(), r->version, o->payload, &none, &res);
     struct routing *routing = cluster_lock(cluster_of(r));
-    if (has_route)
+    if (r->action == ROUTING_CONFIRM)
+        routing_on_confirmation(routing, &r->routing, o->code, has_route ? &res : nullptr, now_of(r));
+    else if (has_route)
         routing_on_route(routing, r->routing.key, &res, now_of(r));
     else
         continues = routing_on_ask_failed(routing, &r->routing, o->code, now_of(r));
@@ -424,6 +487,9 @@ static bool request_take_answer(struct iggy_request *r, const struct iggy_event 
     request_take_time(r, took_us);
     const bool continues = routing_on_answer(routing, &r->routing, r->code, committed, now_of(r));
     const bool is_blocked = routing_is_blocked(routing, &r->routing, r->code);
+    if (r->routing.target == ROUTING_TO_LEADER && r->routing.writes && r->code == 0 &&
+        r->version >= IGGY_0_12_0)
+        routing_on_change(routing, e->header.commit, r->wanted == IGGY_CMD_delete_group);
     cluster_unlock(cluster_of(r));
 
     if (is_blocked && !r->routing.in_doubt) /* its next try has a new number */
@@ -433,11 +499,22 @@ static bool request_take_answer(struct iggy_request *r, const struct iggy_event 
     return continues;
 }
 
+static bool request_take_probe(struct iggy_request *r, uint32_t code) {
+    const bool continues = routing_on_probe(cluster_lock(cluster_of(r)), &r->routing, code, now_of(r));
+    cluster_unlock(cluster_of(r));
+
+    r->code = code == IGGY_ERR_CONSUMER_OFFSET_NOT_FOUND ? 0 : code;
+    assert(continues || r->code != 0);
+    return continues;
+}
+
 void request_on_answer(const struct iggy_event *e, struct frame **f) {
     struct iggy_request *r = request_of_event(e);
     struct iggy_client_metrics *metrics = r->client->settings.metrics;
     bool is_own = r->action == ROUTING_SEND;
-    bool continues = is_own ? request_take_answer(r, e) : request_take_route(r, &e->outcome);
+    bool continues = is_own                       ? request_take_answer(r, e)
+                     : r->action == ROUTING_PROBE ? request_take_probe(r, e->outcome.code)
+                                                  : request_take_route(r, &e->outcome);
     if (metrics && (!continues || !is_own))
         histogram_add(&metrics->requests[iggy_command_place(r->call.command)], clock_us() - r->began_us);
 
@@ -460,7 +537,8 @@ void request_on_answer(const struct iggy_event *e, struct frame **f) {
         *f = NULL;
         r->may_have_landed = true;
         request_end(r, ST_OK);
-    } else if (retry == IGGY_RETRY_LATER && !r->routing.is_fetch) {
+    } else if (retry == IGGY_RETRY_LATER && !r->routing.is_fetch &&
+               !(r->routing.may_poll && r->code == IGGY_ERR_DEFERRED_POLL_CAPACITY_EXCEEDED)) {
         request_give_up(r, ST_OK);
     } else if (retry == IGGY_RETRY_NO || iggy_error_retry_is_safe(r->code)) {
         request_fail(r, ST_OK);
@@ -473,7 +551,7 @@ void request_on_answer(const struct iggy_event *e, struct frame **f) {
 void request_on_failed(const struct iggy_event *e) {
     struct iggy_request *r = request_of_event(e);
     bool continues = true;
-    if (r->call.was_sent && r->action != ROUTING_SEND) {
+    if (r->call.was_sent && r->action != ROUTING_SEND && r->action != ROUTING_PROBE) {
         continues = request_take_route(r, &e->outcome);
     } else if (r->call.was_sent) {
         r->code = 0;
@@ -491,6 +569,11 @@ void request_on_failed(const struct iggy_event *e) {
 
 enum status iggy_request_decode(const struct iggy_request *r, struct arena *a, void *out) {
     return iggy_decode_body(r->command->answer(), r->version, r->payload, a, out);
+}
+
+bool iggy_request_is_unanswered(const struct iggy_request *r) {
+    const struct iggy_connection *k = r->connection;
+    return k && k->conn && r->call.state == IGGY_CALL_SENT && !conn_is_receiving(k->conn);
 }
 
 int64_t iggy_request_base_offset(const struct iggy_request *r) {

@@ -23,10 +23,11 @@ struct iggy_client_metrics {
     struct histogram requests[IGGY_COMMANDS_COUNT]; /* from the call to the response; by place */
 };
 
-/* Two codes that are no commands of Iggy. They end with ST_OK and without a payload. */
+/* Codes that are no commands of Iggy. They end with ST_OK and without a payload. */
 enum {
     IGGY_LOG_IN = 0x10000, /* no body: waits until the session is logged in */
-    IGGY_LOCATE,           /* body iggy_get_partition_route_req: waits until the partition has a primary */
+    IGGY_LOCATE,        /* body iggy_get_partition_route_req: waits until the partition can be read (G-70) */
+    IGGY_LOCATE_WRITER, /* the same body: waits until the partition has a primary */
 };
 
 /* The result of iggy_request.revise. */
@@ -44,6 +45,12 @@ enum iggy_revision {
  * one at a time, in the order of the calls, and so are its changes of metadata. A write that may have been
  * executed is repeated only where the server recognizes it. A write that fails does not stop later ones, and
  * they pass a change of metadata that Iggy blocks (G-18).
+ *
+ * With protocol 0.12, Iggy refuses a write in doubt once a later one of its session and partition is stored
+ * (G-72). A poll, a GetConsumerOffset and IGGY_LOCATE wait until their partition has replayed its log (G-70). A
+ * FetchMessages does not wait: it ends with TRANSIENT_NOT_ACCEPTED and needs_locate.
+ *
+ * In a cluster with 0.12, a write that is not patient can end before its deadline if its primary stalls (G-73).
  *
  * The deadline ends the caller's wait, not the connection. A write that is under way outlasts its deadline
  * until the node's kernel has it or the connection is reset, so it is never delivered after a timeout (G-23).
@@ -71,6 +78,9 @@ struct iggy_request {
      * Zeroed: the request gets the context of the present partition. FetchMessages has contexts in its body.
      */
     struct iggy_partition_context context;
+
+    /* Zeroed, or those of the partition, for a read that must show each acknowledged write (G-74). */
+    struct iggy_replicas replicas;
     bool is_patient;  /* wait for a primary until the deadline, not only for ROUTING_MOVE_MS */
     bool seeks_write; /* a poll for a write with an unknown result; G-47 says how long it waits */
     bool at_leader;   /* a read of metadata that no follower may answer; it waits as for a primary */
@@ -87,6 +97,7 @@ struct iggy_request {
 
     uint32_t code, version; /* out: Iggy's error code, 0: success; version: of the layouts */
     bool may_have_landed;   /* the server may have executed it */
+    bool needs_locate;      /* a FetchMessages was not sent, because a partition may still replay its log */
     struct bytes payload;   /* of the response, in frame: valid until iggy_request_release */
     struct iggy_reply_header header;
     const struct iggy_command *command;
@@ -107,6 +118,7 @@ struct iggy_request {
     struct timer timer;                 /* always set, so that setting it cannot fail */
     struct iggy_connection *connection; /* that has `call`, or NULL */
     enum routing_action action;         /* of `call` */
+    bool may_stall;                     /* routing_may_stall for that action */
     struct iggy_call call;
     struct conn_write write;  /* of `call`, which it borrows: the next step follows it */
     struct iggy_u128 sent_by; /* the client id of the last try, */
@@ -120,6 +132,9 @@ enum status iggy_request_decode(const struct iggy_request *r, struct arena *a, v
 
 /* The offset of the first message of an answered SendMessages (D1-21). -1: the answer has no offset. */
 int64_t iggy_request_base_offset(const struct iggy_request *r);
+
+/* Whether the request is at the server, and no response on its connection is arriving or waits for memory. */
+bool iggy_request_is_unanswered(const struct iggy_request *r);
 
 /* Passes the frame to the caller, so that payload stays valid after the release. NULL: there is none. */
 struct frame *iggy_request_take_frame(struct iggy_request *r) MUST_USE;

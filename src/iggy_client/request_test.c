@@ -1,5 +1,6 @@
 /* Requests on real sockets, in front of one or two nodes that the test plays frame by frame. */
 #include "iggy/errors.h"
+#include "iggy_client/client_impl.h"
 #include "iggy_client/peer_test.h"
 #include "testing/test.h"
 
@@ -190,6 +191,192 @@ TEST(a_bind_that_is_not_taken_yet_keeps_the_session) {
     accept_bind(&a, 0);
     answer(&a, IGGY_CMD_send_messages, 0);
     CHECK_EQ(a.h.request, number);
+    expect_done(&call);
+    stop_all();
+}
+
+/* G-71 */
+TEST(a_session_whose_binding_stays_refused_is_given_up) {
+    struct rig_call call;
+    start(false);
+
+    rig_call(&rig, &call, IGGY_CMD_get_streams, NULL, LONG_MS);
+    peer_expect(&a, IGGY_CMD_get_streams);
+    peer_hang_up(&a);
+    for (peer_accept(&a), peer_take(&a); a.h.operation != IGGY_OP_REGISTER; peer_accept(&a), peer_take(&a)) {
+        CHECK_EQ(a.h.code, IGGY_CMD_bind_session);
+        peer_answer(&a, IGGY_ERR_TRANSIENT_NOT_ACCEPTED, NULL);
+        peer_expect_end(&a);
+    }
+
+    peer_finish_login(&a);
+    answer(&a, IGGY_CMD_get_streams, 0);
+    expect_done(&call);
+    stop_all();
+}
+
+/* G-71 */
+TEST(a_single_server_gets_no_operation_of_a_context) {
+    const struct iggy_send_messages_req body = send_to(2, 0);
+    const struct iggy_get_partition_route_res res = {INCARNATION, .metadata_op = 90};
+    struct rig_call call;
+    start(false);
+
+    rig_call(&rig, &call, IGGY_CMD_send_messages, &body, LONG_MS);
+    peer_expect(&a, IGGY_CMD_get_partition_route);
+    peer_answer(&a, 0, &res);
+    answer(&a, IGGY_CMD_send_messages, 0);
+    CHECK_EQ(a.h.metadata_op_min, 0);
+    expect_done(&call);
+    stop_all();
+}
+
+/* The next request is a login, which follows this many operations on metadata. */
+static void answer_login(struct peer *p, uint64_t commit) {
+    p->commit = commit;
+    peer_log_in(p, IGGY_NEWEST);
+}
+
+/* G-71 */
+TEST(a_context_from_before_a_restore_is_not_sent) {
+    struct rig_call call;
+    start(false);
+
+    for (int commit = 90; commit >= 40; commit -= 50) {
+        rig_call(&rig, &call, IGGY_CMD_poll_messages, NULL, LONG_MS);
+        peer_expect(&a, IGGY_CMD_delete_consumer_offset);
+        peer_hang_up(&a);
+        accept_bind(&a, IGGY_ERR_UNAUTHENTICATED);
+        peer_expect_end(&a);
+        answer_login(&a, (uint64_t)commit);
+        if (commit == 90)
+            answer(&a, IGGY_CMD_delete_consumer_offset, IGGY_ERR_UNAUTHORIZED);
+        CHECK_EQ(rig_wait(&call), ST_OK);
+    }
+
+    CHECK_EQ(call.r.code, IGGY_ERR_HISTORY_UNAVAILABLE);
+    CHECK(iggy_cluster_restored_ms(rig.cluster) > 0 && peer_is_quiet(&a));
+    stop_all();
+}
+
+/* G-71 */
+TEST(a_login_below_an_own_change_shows_a_restore) {
+    struct rig_call call;
+    start(false);
+    a.commit = 90;
+    rig_call(&rig, &call, IGGY_CMD_create_topic, NULL, LONG_MS);
+    answer(&a, IGGY_CMD_create_topic, 0);
+    expect_done(&call);
+
+    rig_call(&rig, &call, IGGY_CMD_get_streams, NULL, LONG_MS);
+    peer_expect(&a, IGGY_CMD_get_streams);
+    peer_hang_up(&a);
+    accept_bind(&a, IGGY_ERR_UNAUTHENTICATED);
+    peer_expect_end(&a);
+    answer_login(&a, 40);
+    answer(&a, IGGY_CMD_get_streams, 0);
+    expect_done(&call);
+    CHECK(iggy_cluster_restored_ms(rig.cluster) > 0);
+    stop_all();
+}
+
+TEST(an_offset_names_the_last_deletion_of_a_group_by_any_session) {
+    const struct iggy_store_consumer_offset_req store = {.consumer = {IGGY_EXTERNAL_GROUP, iggy_by_id(1)},
+                                                         .stream = iggy_by_id(0),
+                                                         .topic = iggy_by_id(1),
+                                                         .partition.present = true};
+    struct rig_call call;
+    start(true);
+    routing_on_change(cluster_lock(rig.cluster), 70, true);
+    cluster_unlock(rig.cluster);
+
+    rig_call(&rig, &call, IGGY_CMD_store_consumer_offset, &store, LONG_MS);
+    answer_route(&a, REPLICA_A, 1);
+    answer(&a, IGGY_CMD_store_consumer_offset, 0);
+    CHECK_EQ(a.h.metadata_op_min, 70);
+    expect_done(&call);
+    stop_all();
+}
+
+/* G-70 */
+TEST(a_read_waits_for_the_replay_after_the_start_and_after_a_lost_connection) {
+    struct rig_call call;
+    start(false);
+
+    rig_call(&rig, &call, IGGY_CMD_poll_messages, NULL, LONG_MS);
+    answer(&a, IGGY_CMD_delete_consumer_offset, IGGY_ERR_TRANSIENT_NOT_ACCEPTED);
+    answer(&a, IGGY_CMD_delete_consumer_offset, IGGY_ERR_CONSUMER_OFFSET_NOT_FOUND);
+    answer(&a, IGGY_CMD_poll_messages, 0);
+    expect_done(&call);
+
+    rig_call(&rig, &call, IGGY_CMD_poll_messages, NULL, LONG_MS);
+    peer_expect(&a, IGGY_CMD_poll_messages);
+    peer_hang_up(&a);
+    accept_bind(&a, 0);
+    answer(&a, IGGY_CMD_delete_consumer_offset, IGGY_ERR_CONSUMER_OFFSET_NOT_FOUND);
+    answer(&a, IGGY_CMD_poll_messages, 0);
+    expect_done(&call);
+    stop_all();
+}
+
+/* G-70 */
+TEST(a_read_ends_with_the_refusal_of_its_probe) {
+    struct rig_call call;
+    start(false);
+
+    rig_call(&rig, &call, IGGY_CMD_poll_messages, NULL, LONG_MS);
+    answer(&a, IGGY_CMD_delete_consumer_offset, IGGY_ERR_UNAUTHORIZED);
+    CHECK_EQ(rig_wait(&call), ST_OK);
+    CHECK_EQ(call.r.code, IGGY_ERR_UNAUTHORIZED);
+    stop_all();
+}
+
+/* G-70 */
+TEST(a_fetch_is_not_sent_while_one_of_its_partitions_may_replay) {
+    struct iggy_fetch_partition partitions[] = {
+        {.partition_id = 0, .strategy.kind = IGGY_FROM_OFFSET, .incarnation = 1},
+        {.partition_id = 1, .strategy.kind = IGGY_FROM_OFFSET, .incarnation = 1}};
+    const struct iggy_fetch_messages_req fetch = {.consumer = {IGGY_CONSUMER, iggy_by_id(0)},
+                                                  .stream = iggy_by_id(0),
+                                                  .topic = iggy_by_id(1),
+                                                  .partitions = partitions,
+                                                  .partitions_count = 2};
+    struct rig_call call;
+    start(false);
+
+    for (uint32_t partition = 0; partition < 2; partition++) {
+        rig_call(&rig, &call, IGGY_CMD_fetch_messages, &fetch, LONG_MS);
+        CHECK_EQ(rig_wait(&call), ST_OK);
+        CHECK(call.r.needs_locate && call.r.code == IGGY_ERR_TRANSIENT_NOT_ACCEPTED);
+
+        const struct iggy_send_messages_req body = send_to(1, partition);
+        rig_call(&rig, &call, IGGY_CMD_send_messages, &body, LONG_MS);
+        answer(&a, IGGY_CMD_send_messages, 0);
+        expect_done(&call);
+    }
+
+    rig_call(&rig, &call, IGGY_CMD_fetch_messages, &fetch, LONG_MS);
+    peer_expect(&a, IGGY_CMD_fetch_messages);
+    peer_hang_up(&a);
+    CHECK_EQ(rig_wait(&call), ST_OK);
+    CHECK(call.r.needs_locate);
+    stop_all();
+}
+
+/* G-72 */
+TEST(the_write_after_one_in_doubt_has_a_number_that_makes_that_one_too_old) {
+    struct rig_call call;
+    start(false);
+
+    rig_call(&rig, &call, IGGY_CMD_send_messages, NULL, LONG_MS);
+    peer_expect(&a, IGGY_CMD_send_messages);
+    const uint64_t number = a.h.request;
+    rig_cancel(&call);
+    CHECK_EQ(rig_wait(&call), ST_CANCELED);
+
+    rig_call(&rig, &call, IGGY_CMD_send_messages, NULL, LONG_MS);
+    answer(&a, IGGY_CMD_send_messages, 0);
+    CHECK(a.h.request >= number + 128);
     expect_done(&call);
     stop_all();
 }

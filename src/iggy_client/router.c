@@ -94,6 +94,10 @@ struct iggy_writer *iggy_writer_new_spare(struct iggy_writer *shared) {
     return session_new(shared->router, settings);
 }
 
+bool iggy_writer_has_idle_session(const struct iggy_writer *w) {
+    return w->client->identity.session != 0 && w->client->requests_count == 0;
+}
+
 static void router_closed_one(struct iggy_router *router) {
     assert(router->open_count > 0);
     if (--router->open_count == 0)
@@ -221,9 +225,28 @@ void iggy_router_call(struct iggy_router *router, struct iggy_request *r, uint32
 int32_t iggy_router_primary(struct iggy_router *router,
                             const struct iggy_get_partition_route_req *partition) {
     uint64_t key = target_key(partition);
-    int32_t node = routing_primary(cluster_lock(router->settings.cluster), key);
+    struct routing *routing = cluster_lock(router->settings.cluster);
+    int32_t node = routing_primary(routing, key);
+    if (node != ROUTING_NO_NODE && !routing_has_replayed(routing, key, node))
+        node = ROUTING_NO_NODE;
     cluster_unlock(router->settings.cluster);
     return node;
+}
+
+bool iggy_router_has_primary(struct iggy_router *router,
+                             const struct iggy_get_partition_route_req *partition) {
+    const uint64_t key = target_key(partition);
+    const int32_t node = routing_primary(cluster_lock(router->settings.cluster), key);
+    cluster_unlock(router->settings.cluster);
+    return node != ROUTING_NO_NODE;
+}
+
+int64_t iggy_router_replayed_ms(struct iggy_router *router,
+                                const struct iggy_get_partition_route_req *partition) {
+    const uint64_t key = target_key(partition);
+    const int64_t replayed_ms = routing_replayed_ms(cluster_lock(router->settings.cluster), key);
+    cluster_unlock(router->settings.cluster);
+    return replayed_ms;
 }
 
 bool iggy_router_refused(struct iggy_router *router, const struct iggy_request *r,

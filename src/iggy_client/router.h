@@ -34,7 +34,7 @@ void iggy_router_stop(struct iggy_router *router, struct op *done);
 void iggy_router_free(struct iggy_router *router); /* after the loop has stopped; takes NULL */
 
 /*
- * Starts a request. code: enum iggy_command_code, IGGY_LOG_IN or IGGY_LOCATE. in: the struct of the command's
+ * Starts a request. code: enum iggy_command_code, or one of request.h. in: the struct of the command's
  * request; NULL: no body. op_cancel ends it at once, or when a frame that is being written is complete.
  */
 void iggy_router_call(struct iggy_router *router, struct iggy_request *r, uint32_t code, const void *in);
@@ -64,6 +64,9 @@ struct iggy_writer *iggy_writer_new_limited(struct iggy_router *router, int32_t 
  */
 struct iggy_writer *iggy_writer_new_spare(struct iggy_writer *shared) MUST_USE;
 
+/* Whether it has a session with Iggy, and no request, not even one that its caller has abandoned. */
+bool iggy_writer_has_idle_session(const struct iggy_writer *w);
+
 /* Ends its requests with ST_CANCELED, logs out, and frees it. Takes NULL. */
 void iggy_writer_close(struct iggy_writer *w);
 
@@ -74,9 +77,21 @@ int32_t iggy_router_deletions_max(const struct iggy_router *router);
 
 /*
  * A FetchMessages goes to the primary of its first partition. Put only partitions with the same result of
- * this function into one. Negative: the primary is unknown or down, and IGGY_LOCATE looks for it.
+ * this function into one. Negative: the primary is unknown or down, or may still replay the partition's log
+ * (G-70). IGGY_LOCATE waits for that.
  */
 int32_t iggy_router_primary(struct iggy_router *router, const struct iggy_get_partition_route_req *partition);
+
+/* For writes, which Iggy itself refuses during a replay. False: IGGY_LOCATE_WRITER looks for the primary. */
+bool iggy_router_has_primary(struct iggy_router *router,
+                             const struct iggy_get_partition_route_req *partition);
+
+/*
+ * Since when the partition is known to have replayed its log; monotonic. Its counters in a response to an earlier
+ * request may be too low. INT64_MAX: it is not known. 0: with protocol 0.11.
+ */
+int64_t iggy_router_replayed_ms(struct iggy_router *router,
+                                const struct iggy_get_partition_route_req *partition);
 
 /*
  * The FetchMessages r has ended with this code for a partition: in its section, or as a whole, which counts

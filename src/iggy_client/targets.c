@@ -10,7 +10,12 @@ static bool needs_partition(uint32_t code) {
     return code == IGGY_CMD_send_messages || code == IGGY_CMD_poll_messages ||
            code == IGGY_CMD_poll_messages_deferred || code == IGGY_CMD_fetch_messages ||
            code == IGGY_CMD_get_consumer_offset || code == IGGY_CMD_store_consumer_offset ||
-           code == IGGY_CMD_delete_consumer_offset || code == IGGY_LOCATE;
+           code == IGGY_CMD_delete_consumer_offset || target_is_located(code);
+}
+
+static bool reads_partition(uint32_t code) {
+    return code == IGGY_CMD_poll_messages || code == IGGY_CMD_poll_messages_deferred ||
+           code == IGGY_CMD_get_consumer_offset || code == IGGY_LOCATE;
 }
 
 bool target_of(uint32_t code, const void *in, struct iggy_get_partition_route_req *out) {
@@ -44,6 +49,7 @@ bool target_of(uint32_t code, const void *in, struct iggy_get_partition_route_re
         *out = TARGET(remove, remove->partition.id);
         return remove->partition.present;
     case IGGY_LOCATE:
+    case IGGY_LOCATE_WRITER:
         *out = *(const struct iggy_get_partition_route_req *)in;
         return true;
     default:
@@ -60,6 +66,17 @@ static uint64_t identifier_hash(const struct iggy_identifier *id, uint64_t seed)
 uint64_t target_key(const struct iggy_get_partition_route_req *target) {
     uint64_t key = identifier_hash(&target->topic, identifier_hash(&target->stream, target->partition_id));
     return key != 0 ? key : 1;
+}
+
+bool targets_have_replayed(const struct routing *routing, const struct iggy_request *r) {
+    const struct iggy_fetch_messages_req *fetch = r->in;
+    assert(r->routing.is_fetch);
+
+    for (uint32_t i = 0; i < fetch->partitions_count; i++)
+        if (!routing_has_replayed(routing, target_key(&TARGET(fetch, fetch->partitions[i].partition_id)),
+                                  r->routing.node))
+            return false;
+    return true;
 }
 
 static bool fetch_has_contexts(const struct iggy_fetch_messages_req *fetch) {
@@ -97,6 +114,11 @@ enum status target_describe(struct iggy_request *r) {
         return ST_INVALID;
     c->target = ROUTING_TO_PRIMARY;
     c->key = target_key(&target);
-    c->has_context = c->is_fetch || r->wanted == IGGY_LOCATE || r->context.incarnation != 0;
+    c->has_context = c->is_fetch || r->wanted == IGGY_LOCATE_WRITER || r->context.incarnation != 0;
+    c->awaits_replay = reads_partition(r->wanted);
+    if (!target_is_located(r->wanted))
+        c->replicas = r->replicas;
+    c->may_poll = c->is_fetch ? ((const struct iggy_fetch_messages_req *)r->in)->wait_us == 0
+                              : r->wanted == IGGY_CMD_poll_messages_deferred;
     return ST_OK;
 }

@@ -117,6 +117,12 @@ static void response_header(struct command *cmd, const struct response *response
     bool is_final = cmd->version >= IGGY_0_12_0 && response->status == 0 && plane != IGGY_PLANE_READ;
     uint64_t op =
         changed ? atomic_fetch_add(&cmd->server->metadata_op, 1) + 1 : atomic_load(&cmd->server->metadata_op);
+
+    /* Kafka clients change topics too, and a gateway takes an equal number for unchanged metadata. */
+    uint64_t oldest = 0, newest = 0;
+    store_changes_known(cmd->server->settings.store, &oldest, &newest);
+    op += newest;
+
     *out = (struct iggy_header){
         .frame = {.kind = IGGY_REPLY, .cluster = committed ? cmd->server->cluster : (struct iggy_u128){{0}}},
         .reply = {.request_checksum = h->request_checksum,
@@ -319,7 +325,8 @@ static bool command_is_new(struct command *cmd) {
     if (command_plane(cmd) == IGGY_PLANE_READ ||
         (command_plane(cmd) == IGGY_PLANE_PARTITION && cmd->version < IGGY_0_12_0))
         return true;
-    switch (dedup_begin(&cmd->session->dedup, command_plane(cmd), cmd->header.request, &answer)) {
+    switch (dedup_begin(&cmd->session->dedup, command_plane(cmd), cmd->header.request,
+                        cmd->header.partition_incarnation, &answer)) {
     case DEDUP_NEW:
         cmd->tracked = true;
         return true;

@@ -103,7 +103,18 @@ static bool sends_grow(struct dedup *d) {
     return true;
 }
 
-static enum dedup_verdict send_begin(struct dedup *d, uint64_t number, struct dedup_answer *out) {
+/* As Apache's server. A gateway relies on it after a write that a proxy may still hold (G-72). */
+static bool send_is_overtaken(const struct dedup *d, uint64_t number, uint64_t incarnation) {
+    for (uint32_t i = 0; incarnation != 0 && number < d->sends_highest && i < d->sends_count; i++) {
+        const struct dedup_send *s = send_at(d, i);
+        if (s->incarnation == incarnation && s->number > number && s->number - number >= DEDUP_WINDOW)
+            return true;
+    }
+    return false;
+}
+
+static enum dedup_verdict send_begin(struct dedup *d, uint64_t number, uint64_t incarnation,
+                                     struct dedup_answer *out) {
     const struct dedup_send *s = number <= d->sends_highest ? send_find(d, number) : NULL;
     if (s && !s->running) {
         out->offset_known = s->offset_known;
@@ -111,7 +122,7 @@ static enum dedup_verdict send_begin(struct dedup *d, uint64_t number, struct de
         return DEDUP_REPEATED;
     }
     out->code = s ? IGGY_ERR_TRANSIENT_NOT_COMMITTED : IGGY_ERR_REQUEST_TOO_OLD;
-    if (s || number <= d->sends_dropped)
+    if (s || number <= d->sends_dropped || send_is_overtaken(d, number, incarnation))
         return DEDUP_REFUSED;
     while (d->sends_count >= DEDUP_SENDS && !send_at(d, 0)->running) {
         if (send_at(d, 0)->number > d->sends_dropped)
@@ -122,7 +133,8 @@ static enum dedup_verdict send_begin(struct dedup *d, uint64_t number, struct de
     out->code = IGGY_ERR_TRANSIENT_NOT_ACCEPTED;
     if (d->sends_count >= DEDUP_SENDS_ROOM || (d->sends_count == d->sends_room && !sends_grow(d)))
         return DEDUP_REFUSED;
-    *send_at(d, d->sends_count++) = (struct dedup_send){.number = number, .running = true};
+    *send_at(d, d->sends_count++) =
+        (struct dedup_send){.number = number, .incarnation = incarnation, .running = true};
     if (number > d->sends_highest)
         d->sends_highest = number;
     return DEDUP_NEW;
@@ -142,12 +154,12 @@ void dedup_release(struct dedup *d) {
     pthread_mutex_destroy(&d->lock);
 }
 
-enum dedup_verdict dedup_begin(struct dedup *d, enum iggy_plane plane, uint64_t number,
+enum dedup_verdict dedup_begin(struct dedup *d, enum iggy_plane plane, uint64_t number, uint64_t incarnation,
                                struct dedup_answer *out) {
     *out = (struct dedup_answer){0};
     pthread_mutex_lock(&d->lock);
     enum dedup_verdict verdict =
-        plane == IGGY_PLANE_METADATA ? change_begin(d, number, out) : send_begin(d, number, out);
+        plane == IGGY_PLANE_METADATA ? change_begin(d, number, out) : send_begin(d, number, incarnation, out);
     pthread_mutex_unlock(&d->lock);
     return verdict;
 }
@@ -162,7 +174,9 @@ void dedup_end(struct dedup *d, enum iggy_plane plane, uint64_t number, bool fin
     else if (c)
         change_clear(d, c);
     if (s) {
-        *s = (struct dedup_send){.number = final ? number : 0, .offset_known = confirmation != NULL};
+        *s = (struct dedup_send){.number = final ? number : 0,
+                                 .incarnation = s->incarnation,
+                                 .offset_known = confirmation != NULL};
         if (confirmation)
             s->confirmation = *confirmation;
     }

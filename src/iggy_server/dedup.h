@@ -14,7 +14,8 @@
 #define DEDUP_CHANGES            5                   /* finished metadata changes whose responses are kept */
 #define DEDUP_CHANGES_ROOM       (DEDUP_CHANGES + 4) /* and running ones, also on earlier connections */
 #define DEDUP_SENDS              128                 /* finished sends and offset commits that are kept */
-#define DEDUP_SENDS_ROOM         512                 /* and running ones */
+#define DEDUP_WINDOW             128 /* numbers; a write this far below a newer one is too old */
+#define DEDUP_SENDS_ROOM         512 /* and running ones */
 #define DEDUP_RESPONSE_BYTES_MAX ((int64_t)64 << 20) /* kept responses of all sessions together */
 
 struct dedup_change {
@@ -25,7 +26,8 @@ struct dedup_change {
 };
 
 struct dedup_send {
-    uint64_t number; /* 0: failed, may be sent again */
+    uint64_t number;      /* 0: failed, may be sent again */
+    uint64_t incarnation; /* names its partition; 0: unknown */
     struct iggy_confirmation confirmation;
     bool running, offset_known;
 };
@@ -59,8 +61,8 @@ struct dedup_answer {
     struct iggy_confirmation confirmation;
 };
 
-/* plane: METADATA or PARTITION; each counts its own numbers. */
-enum dedup_verdict dedup_begin(struct dedup *d, enum iggy_plane plane, uint64_t number,
+/* plane: METADATA or PARTITION; each counts its own numbers. incarnation: that of the request's header. */
+enum dedup_verdict dedup_begin(struct dedup *d, enum iggy_plane plane, uint64_t number, uint64_t incarnation,
                                struct dedup_answer *out);
 
 /*

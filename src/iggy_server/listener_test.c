@@ -181,8 +181,8 @@ TEST(the_reply_echoes_what_the_request_was) {
     uint64_t before = p.h.reply.commit;
     p.number = 77;
     CHECK_EQ(peer_call(&p, IGGY_CMD_create_stream, &create, NULL), 0);
-    CHECK_EQ(p.h.reply.commit, before + 1);
-    CHECK_EQ(p.h.reply.op, before + 1);
+    CHECK_EQ(p.h.reply.commit, before + 2); /* the command, and the store's change */
+    CHECK_EQ(p.h.reply.op, before + 2);
     CHECK(!iggy_u128_is_zero(&p.h.frame.cluster));
     peer_close(&p);
     rig_stop(&rig);

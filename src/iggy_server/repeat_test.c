@@ -462,7 +462,7 @@ TEST(a_silent_member_is_evicted_and_a_silent_client_is_not) {
 
 static enum dedup_verdict begin(struct dedup *d, enum iggy_plane plane, uint64_t number, uint32_t *code_out) {
     struct dedup_answer answer;
-    enum dedup_verdict verdict = dedup_begin(d, plane, number, &answer);
+    enum dedup_verdict verdict = dedup_begin(d, plane, number, 0, &answer);
     mem_free(answer.response);
     *code_out = answer.code;
     return verdict;
@@ -483,6 +483,22 @@ TEST(what_is_under_way_is_not_begun_again) {
         dedup_end(&d, planes[i], 9, false, NULL, NULL); /* they failed */
     for (size_t i = 0; i < COUNT_OF(planes); i++)
         CHECK_EQ(begin(&d, planes[i], 9, &code), DEDUP_NEW);
+    dedup_release(&d);
+}
+
+/* G-72 */
+TEST(a_write_far_below_a_stored_one_of_its_partition_is_too_old) {
+    _Atomic int64_t bytes = 0;
+    struct dedup d;
+    struct dedup_answer answer;
+    dedup_init(&d, &bytes);
+    CHECK_EQ(dedup_begin(&d, IGGY_PLANE_PARTITION, 10 + DEDUP_WINDOW, 7, &answer), DEDUP_NEW);
+    dedup_end(&d, IGGY_PLANE_PARTITION, 10 + DEDUP_WINDOW, true, NULL, NULL);
+
+    CHECK_EQ(dedup_begin(&d, IGGY_PLANE_PARTITION, 10, 7, &answer), DEDUP_REFUSED);
+    CHECK_EQ(answer.code, IGGY_ERR_REQUEST_TOO_OLD);
+    CHECK_EQ(dedup_begin(&d, IGGY_PLANE_PARTITION, 11, 7, &answer), DEDUP_NEW);
+    CHECK_EQ(dedup_begin(&d, IGGY_PLANE_PARTITION, 10, 8, &answer), DEDUP_NEW);
     dedup_release(&d);
 }
 

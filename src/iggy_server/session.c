@@ -111,6 +111,10 @@ static void session_ended(struct sessions *s, struct client_session *l) {
 
 /* ---- log in and out ---- */
 
+static bool session_has_secret(const struct client_session *l, const struct session_login *in) {
+    return CRYPTO_memcmp(l->secret.b, in->secret.b, sizeof l->secret.b) == 0;
+}
+
 enum status session_log_in(struct sessions *s, const struct session_login *in, struct client_session **out) {
     struct client_session *ended[3] = {
         NULL}; /* with the same client id; of the same connection; the oldest if there are too many */
@@ -124,8 +128,11 @@ enum status session_log_in(struct sessions *s, const struct session_login *in, s
 
     pthread_mutex_lock(&s->lock);
     struct client_session *old = table_find(s, &in->client_id), *unused = l;
-    bool denied = old && old->user_id != in->user_id;
-    if (!denied && old && session_is_of(old, in->client_number)) {
+    const bool is_own = old && session_is_of(old, in->client_number);
+    const bool repeats = old && !is_own && old->version >= IGGY_0_12_2 && in->version >= IGGY_0_12_2;
+    const bool denied = old && (old->user_id != in->user_id || (repeats && !session_has_secret(old, in)));
+    if (!denied && old && (is_own || repeats)) {
+        ended[1] = table_remove_before(s, in, old);
         *out = old;
     } else if (!denied) {
         ended[0] = old ? table_remove(s, old) : NULL;
@@ -155,8 +162,8 @@ enum status session_bind(struct sessions *s, const struct session_login *in, uin
     struct client_session *before = NULL;
     pthread_mutex_lock(&s->lock);
     struct client_session *l = table_find(s, &in->client_id);
-    bool good = l && l->version >= IGGY_0_12_0 && (number == 0 || number == l->number) &&
-                CRYPTO_memcmp(l->secret.b, in->secret.b, sizeof l->secret.b) == 0;
+    bool good =
+        l && l->version >= IGGY_0_12_0 && (number == 0 || number == l->number) && session_has_secret(l, in);
     if (good) {
         before = table_remove_before(s, in, l);
         session_set_login(s, l, in);

@@ -18,7 +18,7 @@
 #define SESSIONS_MEMBER_MS    (5 * 1000)      /* without a connection, until it leaves its consumer groups */
 #define SESSION_ADDRESS_BYTES 64
 
-/* From Register to logout, expiry, or a newer login with the same client id. Counted. */
+/* From Register to logout, expiry, or a newer login that replaces it. Counted. */
 struct client_session {
     struct iggy_u128 client_id;
     uint64_t number;
@@ -59,8 +59,9 @@ enum status sessions_new(struct iggy_server *server, uint64_t first_number, stru
 void sessions_free(struct sessions *s); /* after all sessions were released; takes NULL */
 
 /*
- * Creates the session of a successful login, held for the caller (session_unref). Another connection's session with the same client id ends.
- * ST_DENIED: the client id belongs to another user. ST_NO_MEMORY.
+ * Creates the session of a successful login, held for the caller (session_unref). From protocol 0.12.2 on, a login that repeats the client id and
+ * the secret gets that session, as by session_bind. Before that, another connection's session with the same client id ends.
+ * ST_DENIED: the client id belongs to another user, or from 0.12.2 on to another connection with another secret. ST_NO_MEMORY.
  */
 enum status session_log_in(struct sessions *s, const struct session_login *login,
                            struct client_session **out) MUST_USE;

@@ -10,6 +10,7 @@ struct request;
 /* When a request begins, in relation to the other requests of its connection (B-15). */
 enum api_order {
     ORDER_CONCURRENT,   /* at once. Its handler or its backend keeps any order that it needs */
+    ORDER_SAME_VERSION, /* the same, but as ORDER_ALONE if another version of this API is open */
     ORDER_AFTER_OTHERS, /* as ORDER_ALONE if a request of another API is open, whose effect it must show */
     ORDER_ALONE,        /* after all earlier requests are answered; later ones wait for its response */
 };

@@ -1,5 +1,6 @@
 #include "kafka/brokers.h"
 
+#include <sys/param.h>
 #include <xxhash.h>
 
 #include "backend/coordination.h"
@@ -13,6 +14,15 @@ static struct gateways gateways_of(const struct request *r) {
 
 bool brokers_are_several(const struct request *r) {
     return coordination_is_cluster(r->kafka->settings.backend->coordination);
+}
+
+bool brokers_have_others(const struct request *r) {
+    const struct gateways live = gateways_of(r);
+    return live.count + live.standby_count > 1 || (live.count == 1 && live.all->node_id != r->kafka->node_id);
+}
+
+bool brokers_are_cut_off(const struct request *r) {
+    return gateways_of(r).is_cut_off;
 }
 
 int32_t brokers_epoch(const struct request *r, int32_t asked) {
@@ -97,7 +107,8 @@ bool topic_leaders_of(struct request *r, const struct brokers *b, const struct b
     *out = (struct topic_leaders){.brokers = b,
                                   .id = topic->id,
                                   .replicas_count = topic->replicas_count,
-                                  .epoch = brokers_epoch(r, -1)};
+                                  .epoch = brokers_epoch(r, -1),
+                                  .health = topic->health};
     struct str text;
     if (backend_assignment(r->kafka->settings.backend, &topic->id, &r->arena, &text) ||
         assignment_read(text, 0, &r->arena, &out->chosen)) {
@@ -136,6 +147,23 @@ struct int32s topic_leaders_replicas(const struct topic_leaders *t, int32_t part
         }
     }
     return (struct int32s){&b->ring[(leader + b->rotation) % b->count], t->replicas_count};
+}
+
+struct partition_brokers topic_leaders_partition(const struct topic_leaders *t, int32_t partition) {
+    const struct int32s all = topic_leaders_replicas(t, partition);
+    assert(all.count > 0);
+
+    /* A gateway that is cut off has old reports, and must name a leader to send its clients away (D4-27). */
+    const struct backend_partition_health health =
+        t->health ? t->health[partition] : (struct backend_partition_health){};
+    const bool is_offline = health.is_offline && !t->brokers->is_cut_off;
+    const int32_t missing_count = is_offline ? all.count : MIN(health.missing_count, all.count - 1);
+    const int32_t down_count = MIN(health.down_count, missing_count);
+
+    return (struct partition_brokers){.leader = is_offline ? -1 : all.items[0],
+                                      .replicas = all,
+                                      .in_sync = {all.items, all.count - missing_count},
+                                      .offline = {all.items + all.count - down_count, down_count}};
 }
 
 bool broker_find(const struct request *r, int32_t node_id, struct broker *out) {

@@ -31,6 +31,9 @@ bool brokers_list(struct request *r, struct brokers *out) MUST_USE;
 /* Whether CLUSTER is on, so that clients can choose among brokers. */
 bool brokers_are_several(const struct request *r);
 
+bool brokers_have_others(const struct request *r); /* whether a gateway besides this one is live */
+bool brokers_are_cut_off(const struct request *r); /* as in struct gateways */
+
 /*
  * The leader epoch with which to compare a client's (D4-11); asked -1: the present one. It is the client's own
  * where gateways cannot judge that: beside an older release, and for an odd one, which lies between two views.
@@ -44,6 +47,7 @@ struct topic_leaders {
     int32_t replicas_count;   /* at most BACKEND_REPLICAS_MAX */
     struct assignment chosen; /* without brokers that are not live */
     int32_t epoch;
+    const struct backend_partition_health *health; /* as in struct backend_topic */
 };
 
 /* False: the request has been closed. */
@@ -55,6 +59,15 @@ bool topic_leaders_of(struct request *r, const struct brokers *b, const struct b
  * which are no brokers. So brokers stand for them, repeatedly if there are fewer brokers than copies.
  */
 struct int32s topic_leaders_replicas(const struct topic_leaders *t, int32_t partition);
+
+/* A partition in Metadata and DescribeTopicPartitions. The lists are parts of topic_leaders_replicas. */
+struct partition_brokers {
+    int32_t leader; /* -1: the partition is offline */
+    struct int32s replicas, in_sync, offline;
+};
+
+/* The last replicas stand for Iggy's missing copies, so that a leader is always in sync (D4-29). */
+struct partition_brokers topic_leaders_partition(const struct topic_leaders *t, int32_t partition);
 
 /* False: no broker has this node id. */
 bool broker_find(const struct request *r, int32_t node_id, struct broker *out) MUST_USE;

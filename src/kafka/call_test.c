@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <time.h>
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "kafka/groups/patterns.h"
 #include "kafka/metrics.h"
@@ -231,6 +232,11 @@ static struct backend_committed_part all_committed[] = {
 
 static void fake_committed(struct backend *b, struct backend_committed *c) {
     bool lost = !b->ops->controller || str_equal(c->group, STR("lost"));
+    call_fake.asked_ms = c->asked_ms;
+    call_fake.deadline_ms = c->deadline_ms;
+    while (clock_ms() <= c->asked_ms) /* a read takes time */
+        continue;
+
     if (c->all) {
         c->status = lost ? ST_UNAVAILABLE : ST_OK;
         c->parts = all_committed;

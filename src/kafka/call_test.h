@@ -55,6 +55,7 @@ struct call_fake {
     enum status configure_status; /* what the next one that would be fine comes to */
     const char *configure_reason;
     int64_t deadline_ms, keep_longer_ms;
+    int64_t asked_ms;                     /* of the last read of offsets, which also sets deadline_ms */
     struct backend_commit_part committed; /* the last one */
     int offsets_written;
     struct backend_group_settings group; /* what is set for group "g" */

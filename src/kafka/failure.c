@@ -108,7 +108,7 @@ static void failure_log(const struct request *r, const struct client_error *e, c
     log_write(level, "kafka", "a client's request failed", fields);
 }
 
-/* The response has only the id of a topic in the newer versions of Produce and Fetch. */
+/* The response has only the id of a topic in the newer versions of several APIs. */
 static void error_set_topic(struct client_error *e, struct request *r, const struct failure_subject *s) {
     static_assert(sizeof e->topic >= UUID_TEXT_BYTES, "an id fits where a name does");
     struct str name = s->topic;

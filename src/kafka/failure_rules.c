@@ -25,6 +25,7 @@ static const struct failure_row {
     {KERR_UNKNOWN_TOPIC_OR_PARTITION, NULL, {SEVERITY_TRANSIENT, NO_TOPIC, NULL}},
     {KERR_UNKNOWN_TOPIC_ID, produce_handle, {SEVERITY_INFO, NO_TOPIC, NULL}},
     {KERR_UNKNOWN_TOPIC_ID, fetch_handle, {SEVERITY_INFO, NO_TOPIC, NULL}},
+    {KERR_UNKNOWN_TOPIC_ID, offset_commit_handle, {SEVERITY_INFO, NO_TOPIC, NULL}},
     {KERR_CORRUPT_MESSAGE, produce_handle, {SEVERITY_WARNING, "The batch is corrupt.", NULL}},
     {KERR_CORRUPT_MESSAGE, NULL, {SEVERITY_WARNING, SEE_THE_LOG, NULL}},
     {KERR_INVALID_REQUIRED_ACKS, NULL, {SEVERITY_WARNING, "The value of acks must be all, 1 or 0.", "acks"}},

@@ -215,7 +215,19 @@ static void request_begin_alone(struct request *r) {
         request_no_reply(r);
 }
 
+/* The previous request of the same API has passed this check, so the ones before it do not matter. */
+static bool request_changes_version(const struct request *r) {
+    for (const struct link *l = r->link.prev; l != &r->session->requests; l = l->prev) {
+        const struct request *earlier = container_of(l, const struct request, link);
+        if (earlier->api == r->api)
+            return earlier->version != r->version;
+    }
+    return false;
+}
+
 static bool request_runs_alone(const struct request *r) {
+    if (r->api->order == ORDER_SAME_VERSION)
+        return request_changes_version(r);
     if (r->api->order != ORDER_AFTER_OTHERS)
         return r->api->order == ORDER_ALONE;
 
@@ -402,6 +414,14 @@ int64_t request_rtt_us(const struct request *r) {
 
 int32_t request_count_stale(const struct request *r) {
     return ++r->session->stale_count;
+}
+
+bool request_note_alone(const struct request *r, bool is_alone) {
+    return atomic_exchange(&r->session->was_alone, is_alone);
+}
+
+void request_assume_overlap(struct request *r) {
+    r->overlaps = r->session->may_overlap = true;
 }
 
 struct fetch_turn *request_fetch_turn(const struct request *r) {

@@ -117,6 +117,12 @@ int64_t request_rtt_us(const struct request *r); /* conn_rtt_us; 0 if the connec
 /* Counts a response with metadata that may be outdated. Returns their number on the request's connection. */
 int32_t request_count_stale(const struct request *r);
 
+/* Notes for the connection whether this gateway is the only one (D4-32). Returns the note before. */
+bool request_note_alone(const struct request *r, bool is_alone);
+
+/* Sets `overlaps` in this request and the later ones of its connection, which may be on their way (G-36). */
+void request_assume_overlap(struct request *r);
+
 /* Of the request's connection; borrowed until the request is freed. */
 struct fetch_turn *request_fetch_turn(const struct request *r);
 struct fetch_window *request_fetch_window(const struct request *r);

@@ -229,7 +229,7 @@ static void session_on_frame(struct conn *c, struct frame *f) {
     /* Behind a full session, further requests may wait unread. */
     bool slows_down = session_must_slow_down(s);
     s->overlaps |= s->in_flight > 1 || slows_down || (s->login.state == LOGIN_DONE && session_is_full(s));
-    r->overlaps = s->overlaps;
+    r->overlaps = s->overlaps || s->may_overlap;
     conn_set_busy(c, true);
     request_run(r);
 

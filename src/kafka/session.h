@@ -39,6 +39,8 @@ struct session {
     int32_t pipelined_count;     /* of these requests, those in kafka.pipelined_bytes */
     bool is_producing;           /* the newest request is a Produce request */
     _Atomic int32_t stale_count; /* request_count_stale */
+    _Atomic bool was_alone;      /* request_note_alone */
+    _Atomic bool may_overlap;    /* request_assume_overlap */
     struct placement placement;
     struct frame *held; /* owned; the frame that starts after the move to placement.loop; NULL: none */
     struct login login;

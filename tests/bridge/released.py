@@ -40,7 +40,7 @@ COMMITS = {
     "g" * 200: {("orders", 1): 1000},
     "deleted": {},
 }
-METADATA = "metadata of the noted commit"  # which only CLUSTER=on has
+METADATA = "metadata of the noted commit"  # which the releases kept only with CLUSTER=on
 
 
 def _store_records(conn):

@@ -59,7 +59,7 @@ def test_a_corrected_map_and_the_removal_of_a_hidden_topic_keep_the_mapped_topic
 
 def test_a_size_limit_that_stops_the_trimming_is_named_with_its_prefix(tmp_path):
     long_group, busy_group = "x" * 12_000, "y" * 5_000
-    with iggy_server("0.11", tmp_path) as iggy:
+    with iggy_server("0.12", tmp_path) as iggy:
         with gateway(iggy.iggy_address, **LOGIN) as broker, connect(broker) as conn:
             assert mktopic(conn, "orders") == 0
             wait_until(lambda: try_commit(conn, long_group, "orders", 7)["err"] == 0)

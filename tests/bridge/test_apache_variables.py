@@ -68,7 +68,7 @@ def connect(authority):
 
 
 def test_with_the_advised_line_a_certificate_must_name_a_user(mutual, connect):
-    with deployment("0.11", LISTENERS=listeners("SSL"), **mutual) as bridge:
+    with deployment("0.12", LISTENERS=listeners("SSL"), **mutual) as bridge:
         Root(bridge.server.iggy_address).create("CN=alice", MANAGE_TOPICS)
         stranger = connect(bridge.gateway, "SSL", "stranger")
         assert mktopic(stranger, "a") == mktopic(stranger, "b") == delete(stranger, "a") == 0
@@ -80,7 +80,7 @@ def test_with_the_advised_line_a_certificate_must_name_a_user(mutual, connect):
 
 
 def test_a_requested_certificate_names_a_user_without_rules(mutual, connect):
-    with deployment("0.11", LISTENERS=listeners("SSL"), **mutual | {"TLS_CLIENT_AUTH": "requested"}) as bridge:
+    with deployment("0.12", LISTENERS=listeners("SSL"), **mutual | {"TLS_CLIENT_AUTH": "requested"}) as bridge:
         Root(bridge.server.iggy_address).create("CN=alice", MANAGE_TOPICS)
         assert mktopic(connect(bridge.gateway, "SSL", "alice"), "a") == 0
 
@@ -88,7 +88,7 @@ def test_a_requested_certificate_names_a_user_without_rules(mutual, connect):
         assert delete(connect(bridge.gateway, "SSL"), "a") == TOPIC_AUTHORIZATION_FAILED
 
 
-@pytest.mark.parametrize("kind", ["embedded", "0.11"])
+@pytest.mark.parametrize("kind", ["embedded", "0.12"])
 def test_with_the_advised_line_clients_without_a_login_only_produce_and_consume(kind, connect):
     with deployment(kind, LISTENERS=listeners("PLAINTEXT", "SASL_PLAINTEXT"), ROOT_PASSWORD=ROOT_PASSWORD) as running:
         (server,) = running.brokers
@@ -118,7 +118,7 @@ def test_with_the_advised_line_clients_without_a_login_only_produce_and_consume(
 
 def test_with_the_advised_line_only_the_ssl_listener_needs_a_certificate(mutual, connect):
     rules = {"TLS_PRINCIPAL_MAPPING_RULES": "RULE:^CN=(.*)$/$1/"}
-    with deployment("0.11", LISTENERS=listeners("SSL", "SASL_SSL"), **mutual, **rules) as bridge:
+    with deployment("0.12", LISTENERS=listeners("SSL", "SASL_SSL"), **mutual, **rules) as bridge:
         assert not is_admitted(connect(bridge.gateway, "SASL_SSL"))
 
         restart_as_advised(bridge.gateway)

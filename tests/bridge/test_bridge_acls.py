@@ -19,7 +19,6 @@ def described(conn):
 
 
 @pytest.mark.parametrize("kind", ["any", *APACHE])
-@pytest.mark.protocol_0_11
 def test_users_see_their_own_acls(kind):
     with deployment(kind, SASL_ENABLED="true") as both:
         root = log_in(both.bootstrap, ROOT_USER, ROOT_PASSWORD)
@@ -34,7 +33,6 @@ def test_users_see_their_own_acls(kind):
 
 
 @pytest.mark.parametrize("kind", ["any", *APACHE])
-@pytest.mark.protocol_0_11
 def test_groups_hide_forbidden_topics_and_belong_to_the_longest_name(kind):
     with deployment(kind, SASL_ENABLED="true", GROUP_OWNERS="prefix") as both:
         admin, users = log_in(both.bootstrap, ROOT_USER, ROOT_PASSWORD), Root(both.server.iggy_address)

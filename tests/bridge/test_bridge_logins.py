@@ -13,7 +13,7 @@ from tests.support.permissions import log_in as user_logs_in
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.main("0.11"), pytest.mark.build("asan")]
+pytestmark = [pytest.mark.main("0.12"), pytest.mark.build("asan")]
 
 DENIED = 29
 
@@ -52,7 +52,6 @@ def start_clients(request):
 
 
 @pytest.mark.parametrize("row", [row for row in ROWS if row[0] != "DeleteRecords"], ids=lambda row: row[0])  # which Iggy does not have
-@pytest.mark.protocol_0_11
 def test_each_user_gets_what_the_table_says(clients, row):
     api, version, body, expected, *read = row
     read = read[0] if read else error
@@ -60,7 +59,6 @@ def test_each_user_gets_what_the_table_says(clients, row):
 
 
 @pytest.mark.parametrize("kind", ["any", *APACHE])
-@pytest.mark.protocol_0_11
 def test_a_permission_that_is_taken_away_ends_for_connected_clients(kind):
     with deployment(kind, SASL_ENABLED="true") as both:
         admin, _ = log_in(both.bootstrap)

@@ -25,7 +25,7 @@ pytestmark = pytest.mark.build("asan")
 SECONDS = 60  # for everything that takes a moment
 SPEED = 20
 CREATE_STREAM = 128
-WITH_USERS = ["any", *APACHE]  # Root speaks protocol 0.11
+WITH_USERS = ["any", *APACHE]
 SECRET = "not-the-password-77"
 
 
@@ -89,7 +89,6 @@ def test_a_user_that_is_not_there(server, tmp_path):
     assert "can't log in" in line and "own Iggy user is nobody" in line
 
 
-@pytest.mark.protocol_0_11
 @pytest.mark.parametrize("server", WITH_USERS, indirect=True)
 @pytest.mark.parametrize("permission", ["read_streams", "manage_streams"])
 def test_a_refused_start_names_the_user_and_a_command_that_lets_it_start(server, permission, tmp_path):
@@ -110,7 +109,6 @@ def test_a_refused_start_names_the_user_and_a_command_that_lets_it_start(server,
         one.wait_for_line("listening for Kafka clients")
 
 
-@pytest.mark.protocol_0_11
 @pytest.mark.parametrize("server", WITH_USERS, indirect=True)
 def test_a_start_that_cannot_store_the_cluster_id_names_the_user_and_the_permission(server):
     root = Root(server.iggy_address)

@@ -16,7 +16,7 @@ from tests.support.server import ROOT_USER
 from tests.support.wait import wait_until
 from tests.support.wire import name
 
-pytestmark = [pytest.mark.build("asan"), pytest.mark.protocol_0_11]
+pytestmark = pytest.mark.build("asan")
 
 TOPIC_AUTHORIZATION_FAILED = 29
 

@@ -105,7 +105,6 @@ def test_a_backlog_needs_few_fetches_and_is_read_once(bridge):
 
 
 @pytest.mark.parametrize("bridge", ["0.11", APACHE[0]], indirect=True)
-@pytest.mark.protocol_0_11
 def test_one_page_of_each_partition_is_read_ahead_for_a_consumer_that_stops(bridge):
     """With 0.12, our server would answer the second Fetch with only 8 of the partitions."""
 

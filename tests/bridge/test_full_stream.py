@@ -20,9 +20,10 @@ WARNING = "the gateway's stream nears Iggy's limit on topics"
 
 
 @pytest.fixture
-def server(tmp_path, monkeypatch):
+def server(request, tmp_path, monkeypatch):
+    """By default with protocol 0.11, whose commits need a topic of the stream."""
     lower_limits(monkeypatch, stream_topics=LIMIT)
-    with iggy_server("0.11", tmp_path) as running:
+    with iggy_server(getattr(request, "param", "0.11"), tmp_path) as running:
         yield running
 
 
@@ -60,6 +61,7 @@ def test_commits_work_in_a_stream_that_the_gateway_has_filled(server):
         check_limit_alerts(used_shares(one), "stream_topics")
 
 
+@pytest.mark.parametrize("server", ["0.11", "0.12"], indirect=True)
 def test_an_idle_gateway_notices_the_topics_of_other_clients(server, monkeypatch):
     lower_limits(monkeypatch, stream_topics=LIMIT, stream_count_ms=100)
     with gateway_of(server) as one:

@@ -25,6 +25,7 @@ MIB = 1 << 20
 SESSION, LIST = "consumer.session.timeout.ms", "leader.replication.throttled.replicas"
 LARGE = {LIST: ",".join(["1000000000:1000000000"] * 400)}
 LONG = "x" * 12_000  # with such an id, few groups fill a table
+IN_TABLE = "-" * 250  # with protocol 0.12, the table has only the groups with such a long id
 
 
 @pytest.fixture(params=["0.11", pytest.param("apache", marks=pytest.mark.apache)])
@@ -75,7 +76,6 @@ def delete_groups(conn, groups):
 # ---- offsets ----
 
 
-@pytest.mark.protocol_0_11
 def test_a_full_table_of_offsets_refuses_only_new_ones(gateways, monkeypatch):
     lower_limits(monkeypatch, offsets_table=100_000)
     conn = start(gateways, 1).conn
@@ -99,13 +99,13 @@ def test_a_full_table_of_offsets_refuses_only_new_ones(gateways, monkeypatch):
     conn = start(gateways, 1).conn
     assert [commits(conn, group) for group in (live, *unused)] == [{("t", 0): 599}] + [{("jobs", 0): 1}] * 8
     assert used_shares(gateways[1])["offsets_table"] > 2
-    assert try_commit(conn, "new", "t", 1)["err"] == REFUSED
+    assert try_commit(conn, "new" + IN_TABLE, "t", 1)["err"] == REFUSED
 
     delete_in_iggy(gateways, "kafka", "jobs")
     other = start(gateways, 2).conn
     assert listed(other) == {live, *unused}
     delete_groups(other, unused)
-    commit(conn, "new", "t", 1)
+    commit(conn, "new" + IN_TABLE, "t", 1)
     assert used_shares(gateways[1])["offsets_table"] < 0.3
 
 
@@ -116,7 +116,7 @@ def test_gateways_that_write_at_once_pass_the_limit_only_a_little(gateways, monk
     assert mktopic(conns[0], "t", 500) == 0
 
     with ThreadPoolExecutor(2) as pool:
-        first, second = pool.map(lambda n: fill(conns[n], f"-{n}", "t", 300, 499), range(2))
+        first, second = pool.map(lambda n: fill(conns[n], f"-{n}{IN_TABLE}", "t", 300, 499), range(2))
     assert listed(conns[0]) == {*first, *second}
     assert 1 <= used_shares(gateways[1])["offsets_table"] < 1.5
 
@@ -143,7 +143,6 @@ def test_far_from_the_limit_many_new_groups_share_a_few_appends(gateways):
     assert count_appends() - before < 12
 
 
-@pytest.mark.protocol_0_11
 def test_a_cluster_keeps_the_commits_that_a_full_table_cannot_mirror(gateways, monkeypatch):
     lower_limits(monkeypatch, offsets_table=10_000)
     plain = start(gateways, 2).conn
@@ -154,7 +153,7 @@ def test_a_cluster_keeps_the_commits_that_a_full_table_cannot_mirror(gateways, m
 
     conn = start(gateways, 1, CLUSTER="on").conn
     gateways.settle()
-    (live,) = fill(conn, "live", "t", 1)
+    (live,) = fill(conn, "live" + IN_TABLE, "t", 1)
     wait_until(lambda: "cannot be mirrored yet" in gateways[1].log())
     gateways.stop(1)
 
@@ -205,7 +204,6 @@ def fill_settings(admin, prefix):
     return [topic for topic, code in codes.items() if code == 0]
 
 
-@pytest.mark.protocol_0_11
 def test_a_full_table_of_settings_refuses_only_growth(gateways, monkeypatch):
     lower_limits(monkeypatch, settings_table=30_000)
     admin = start(gateways, 1)

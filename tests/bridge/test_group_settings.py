@@ -114,7 +114,7 @@ def test_members_follow_a_change_through_any_gateway(one, two):
 
 def test_a_group_keeps_its_session_timeout_in_a_takeover():
     times = {"GROUP_CONSUMER_SESSION_TIMEOUT_MS": 1500, "GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS": 500}
-    with deployment("0.11", gateways=2, **times) as gateways:
+    with deployment("0.12", gateways=2, **times) as gateways:
         patient = gateways.group_of(2, "patient")
         owner = Admin(gateways[2])
         assert owner.alter(patient, {SESSION: "60000", HEARTBEAT: "6000"}, GROUP) == 0
@@ -134,7 +134,7 @@ def test_the_stored_format_is_read_and_a_late_record_changes_nothing():
     def stored(revision, settings):
         return record(b"group.settings" + struct.pack("<H", entry_of("g")), revision, settings)
 
-    with deployment("0.11") as bridge, contextlib.closing(Root(bridge.server.iggy_address).client) as iggy:
+    with deployment("0.12") as bridge, contextlib.closing(Root(bridge.server.iggy_address).client) as iggy:
         admin = Admin(bridge.gateway)
         assert admin.alter("other", BOTH, GROUP) == 0
         first = stored(1, {"g": "50000,6000"})
@@ -147,7 +147,7 @@ def test_the_stored_format_is_read_and_a_late_record_changes_nothing():
 
 
 def test_the_number_of_groups_and_the_size_of_their_names_are_limited():
-    with deployment("0.11") as bridge:
+    with deployment("0.12") as bridge:
         admin = Admin(bridge.gateway)
         small = sorted((f"g{n}" for n in range(10_001)), key=entry_of)  # so a request writes few entries
         requests = [small[at : at + 500] for at in range(0, len(small), 500)]
@@ -165,7 +165,7 @@ def test_the_number_of_groups_and_the_size_of_their_names_are_limited():
 
 
 def test_an_id_that_is_not_utf8_is_refused():
-    with deployment("0.11") as bridge:
+    with deployment("0.12") as bridge:
         admin = Admin(bridge.gateway)
         assert admin.alter(b"\xff", BOTH, GROUP) == INVALID_CONFIG
         assert listed(admin) == []
@@ -173,7 +173,7 @@ def test_an_id_that_is_not_utf8_is_refused():
 
 def test_a_gateway_that_may_not_store_settings_refuses_them():
     read_streams_and_manage_topics = bytes([0, 0, 0, 0, 0, 1, 1, 0, 0, 0, 0])
-    with deployment("0.11", IGGY_STREAM="other") as bridge:
+    with deployment("0.12", IGGY_STREAM="other") as bridge:
         root = Root(bridge.server.iggy_address)
         root.client.call(128, name("shop"))
         root.create("limited", read_streams_and_manage_topics)

@@ -130,7 +130,7 @@ def expect_move(resolver, nodes, *replies, **settings):
 
 def test_a_moved_name_is_followed_and_tls_checks_the_name(resolver, tmp_path):
     authority = Authority(tmp_path, "ca")
-    with iggy_server("0.11", tmp_path, FSYNC="never", IGGY_LISTEN_TLS="true", **files_of(authority.issue(f"DNS:{NAME}"))) as server:
+    with iggy_server("0.12", tmp_path, FSYNC="never", IGGY_LISTEN_TLS="true", **files_of(authority.issue(f"DNS:{NAME}"))) as server:
         expect_move(resolver, [server.iggy_address], IGGY_TLS_ENABLED="true", IGGY_TLS_CA_FILE=authority.ca)
 
 

@@ -6,10 +6,10 @@ import re
 import pytest
 from confluent_kafka import TopicPartition
 
-from tests.bridge.standin.raw import Raw
 from tests.bridge.standin.rig import Rig
 from tests.bridge.test_bridge_start import refused
 from tests.operations.migration.sample_topics import alter, fill, numbered, own_config, write
+from tests.support import wire
 from tests.support.direct import STRING
 from tests.support.faults import Faults, Named
 from tests.support.migration import PATIENCE_S, Move, Side
@@ -59,7 +59,7 @@ def test_a_cluster_log_without_a_failover_gets_a_warning(deploy, tmp_path, facto
 def test_a_topic_that_persists_only_its_records_gets_a_warning(deploy):
     bridge = deploy("0.12")
     Side(bridge.bootstrap).create("both")
-    Raw(bridge.server.iggy_address).create(1, [(b"durability", STRING, b"persisted")])
+    wire.Topic(wire.Session(bridge.server.iggy_address)).create(1, [(b"durability", STRING, b"persisted")])
 
     assert bridge.gateway.stop() == 0
     (line,) = bridge.gateway.start().lines("can lose the committed offsets")

@@ -16,11 +16,9 @@ from tests.support.deployment import deployment
 from tests.support.kwire import NOW, batch, fetch_all, mktopic, perr, produce
 from tests.support.metrics import metrics
 from tests.support.peers import installed
-from tests.support.sdk import SDKS, Client, message, offsets, payloads
+from tests.support.sdk import SDKS, Client, message, offsets, payloads, sdk_for
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
-
-pytestmark = pytest.mark.protocol_0_11
 
 VALUE = b'{"order": 17}'
 UNSORTED = [(b"ce_type", b"paid"), (b"ce_id", b"7")]
@@ -32,10 +30,6 @@ ENVELOPED = [  # key and headers, for each cause
     *((None, [*UNSORTED, (name, b"v")]) for name in (b"ce_type", b"n" * 248, b"\xff")),
     (None, MANY),
 ]
-
-
-def sdk_for(kind):
-    return "python-0.12" if kind == "0.12" else "python-0.11"
 
 
 @contextlib.contextmanager
@@ -124,6 +118,7 @@ def test_the_metric_counts_each_cause_of_an_envelope(servers, iggy):
     assert metrics(servers.brokers[0])["envelopes_total"][()] - before == len(ids(enveloped)) == len(ENVELOPED)
 
 
+@pytest.mark.protocol_0_11  # the example is for the Python SDK
 def test_the_example_of_the_manual_prints_key_value_and_headers(servers, kind):
     code, printed = re.findall(r"```\w+\n(.*?)```", (ROOT / "docs/reference/IGGY_CLIENTS.md").read_text(), re.S)
     create_with(connect(servers), "orders", [(b"17", VALUE, UNSORTED), (b"17", None, [])])
@@ -135,6 +130,7 @@ def test_the_example_of_the_manual_prints_key_value_and_headers(servers, kind):
 
 
 @pytest.mark.parametrize("server", ["0.11", APACHE[0]])
+@pytest.mark.protocol_0_11
 def test_batches_that_two_gateways_store_with_the_same_sequence_have_their_own_ids(server):
     with deployment(server, gateways=0, CLUSTER="off") as gateways, logged_in(gateways) as iggy:
         first, second = (connect(gateways.add(node).start()) for node in (1, 2))

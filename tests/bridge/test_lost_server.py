@@ -8,11 +8,9 @@ from tests.bridge.kinds import ALL, protocol_of
 from tests.support.bridge import gateway
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, batches, perr
-from tests.support.permissions import Root
-from tests.support.sdk import Client
+from tests.support.sdk import Client, sdk_for
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
-from tests.support.wire import ident, name
 
 pytestmark = pytest.mark.build("asan")
 
@@ -25,7 +23,7 @@ TOPIC = "waiting"
 @pytest.fixture(params=ALL)
 def bridge(request, tmp_path):
     with deployment(request.param, tmp_path, AUTO_CREATE_TOPICS="false", TOPIC_DURABILITY="persisted") as both:
-        both.generation = protocol_of(request.param)
+        both.kind, both.generation = request.param, protocol_of(request.param)
         both.is_cluster = request.param == "apache-cluster"
         yield both
 
@@ -151,12 +149,11 @@ def test_a_topic_deleted_through_the_gateway_ends_what_waits_for_it(bridge, conn
 
 
 def root(bridge):
-    client = Client(f"python-{bridge.generation}", bridge.server.iggy_address)
+    client = Client(sdk_for(bridge.kind), bridge.server.iggy_address)
     client.login(user=ROOT_USER, password=ROOT_PASSWORD)
     return client
 
 
-@pytest.mark.protocol_0_11
 def test_a_topic_deleted_by_an_iggy_client_ends_what_waits_for_it(bridge, conn):
     make(conn)
     assert send(conn)["err"] == 0
@@ -173,17 +170,13 @@ def test_a_topic_deleted_by_an_iggy_client_ends_what_waits_for_it(bridge, conn):
     waiting.close()
 
 
-@pytest.mark.protocol_0_11
 def test_a_topic_made_anew_is_another_one(bridge, conn):
     make(conn)
     for _ in range(3):
         assert send(conn, b"old")["err"] == 0
     iggy = root(bridge)
     iggy.delete_topic(stream="kafka", topic=TOPIC)
-    if bridge.generation == "0.11":  # the SDK 0.9.0 sends an option that Apache's server 0.9.0-edge.5 refuses
-        Root(bridge.server.iggy_address).client.call(132, ident("kafka") + (1).to_bytes(4, "little") + name(TOPIC))
-    else:
-        iggy.create_topic(stream="kafka", topic=TOPIC, partitions=1)
+    iggy.create_topic(stream="kafka", topic=TOPIC, partitions=1)
     iggy.close()
     answer = send(conn, b"new")
     if answer["err"]:  # who knew the old one may be told so once
@@ -241,7 +234,6 @@ def user(bridge, conn):
         yield one
 
 
-@pytest.mark.protocol_0_11
 def test_a_user_without_permissions_is_told_29(bridge, user):
     conn = Conn(user.bootstrap, timeout=20)
     assert metadata(conn) == 0
@@ -261,7 +253,6 @@ def test_a_user_without_permissions_is_told_29(bridge, user):
     conn.close()
 
 
-@pytest.mark.protocol_0_11
 def test_a_user_who_may_not_see_the_stream_can_t_start_a_gateway(bridge, conn, tmp_path):
     make(conn)
     iggy = root(bridge)
@@ -273,7 +264,6 @@ def test_a_user_who_may_not_see_the_stream_can_t_start_a_gateway(bridge, conn, t
     assert "can't start the bridge" in last and "stream" in last and "Unauthorized" in last and "nobody-secret" not in one.log(), last
 
 
-@pytest.mark.protocol_0_11
 def test_permissions_that_are_taken_away_count_at_once(bridge, conn):
     make(conn)
     iggy = root(bridge)

@@ -9,10 +9,9 @@ from tests.support.apache import Apache
 from tests.support.asks import setting
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn
-from tests.support.permissions import Root
-from tests.support.wire import ident, topic_header
+from tests.support.wire import Client
 
-pytestmark = [pytest.mark.main("0.11"), pytest.mark.build("asan")]
+pytestmark = [pytest.mark.main("0.12"), pytest.mark.build("asan")]
 
 SECONDS = 60
 
@@ -40,7 +39,6 @@ def settings(bootstrap, topic):
     return {name: entry.value for name, entry in shown.items() if not entry.is_default}
 
 
-@pytest.mark.protocol_0_11
 def test_a_topic_that_was_created_automatically_has_the_settings_of_the_gateway(bridge):
     producer = confluent_kafka.Producer({"bootstrap.servers": bridge.bootstrap, "log_level": 0})
     producer.produce("automatic", b"x")
@@ -48,7 +46,8 @@ def test_a_topic_that_was_created_automatically_has_the_settings_of_the_gateway(
     expected = {"retention.ms": "3600000", "retention.bytes": "5000000000"}
     assert settings(bridge.bootstrap, "automatic") == expected
     if isinstance(bridge.server, Apache):
-        found, _ = topic_header(Root(bridge.server.iggy_address).client.read(300, ident("kafka") + ident("automatic")))
+        with Client(bridge.server.iggy_address) as iggy:
+            found = iggy.topic("kafka", "automatic")
         assert (found["expiry"], found["max"]) == (3_600_000_000, 5_000_000_000)
     else:
         assert expected.items() <= settings(bridge.server.bootstrap, "automatic").items()  # on the Iggy server itself

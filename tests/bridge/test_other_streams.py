@@ -63,7 +63,6 @@ def check_hints(broker):
     return line
 
 
-@pytest.mark.protocol_0_11
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_gateway_names_the_stream_of_a_missing_topic_with_few_requests(kind, tmp_path):
     with iggy_server(kind, tmp_path) as iggy:
@@ -125,7 +124,6 @@ def test_a_gateway_that_may_not_list_streams_says_so_instead_of_counting_none(tm
             assert error(ask(broker, "receipts")) == UNKNOWN_TOPIC
 
 
-@pytest.mark.protocol_0_11
 @pytest.mark.parametrize("kind", [KINDS[0], APACHE[0]])
 def test_the_quick_start_reads_the_messages_of_two_streams(kind, tmp_path, tmp_path_factory):
     page, heading = "docs/BRIDGE.md", "Your existing topics"

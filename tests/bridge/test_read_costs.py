@@ -188,7 +188,6 @@ def create(conn, topics):
     wait_until(are_ready)
 
 
-@pytest.mark.protocol_0_11
 def test_many_idle_consumers_of_a_topic_share_their_requests(bridge, connect):
     conns, topics = [connect() for _ in range(500)], ["idle"]
     create(conns[0], topics)
@@ -199,7 +198,6 @@ def test_many_idle_consumers_of_a_topic_share_their_requests(bridge, connect):
 
 
 @pytest.mark.parametrize("bridge", ["0.11", APACHE[0]], indirect=True)  # test_idle.py has 0.12
-@pytest.mark.protocol_0_11
 def test_an_idle_consumer_of_many_topics_needs_few_requests(bridge, connect):
     count = 500 if bridge.kind == "apache" else 100
     conns, topics = [connect()], [f"idle-{number}" for number in range(count)]

@@ -10,7 +10,7 @@ import tarfile
 import pytest
 
 from tests.bridge import released
-from tests.bridge.kinds import APACHE, protocol_of
+from tests.bridge.kinds import APACHE
 from tests.bridge.released import CLUSTER_RELEASES, COMMITS, METADATA, NO_EXPIRY, RECORDING, RECORDS, observe, observe_more, store
 from tests.bridge.stored_settings import Admin
 from tests.support import releases
@@ -19,7 +19,7 @@ from tests.support.bridge import GENERATIONS, PINNED, gateway
 from tests.support.deployment import deployment
 from tests.support.gateways import PROBES
 from tests.support.kwire import Conn, fetch_all, mktopic
-from tests.support.sdk import Client, payloads
+from tests.support.sdk import Client, payloads, sdk_for
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
@@ -76,11 +76,6 @@ def test_the_recording_of_a_cluster_is_read_as_its_release_read_it(release, gene
     else:
         expected[METADATA] = str((-1, ""))
 
-    # Since 0.6.0, a single server's topics are persisted by default. The stand-in shows them with three replicas, for
-    # which that is no default. So it is an own setting of the one topic that has no entry in the settings log.
-    if kind == "cluster" and CLUSTER_RELEASES.index(release) >= CLUSTER_RELEASES.index("0.6.0"):
-        expected["settings of recreated"] = str([("flush.messages", "1")])
-
     with deployment(kind, tmp_path, **settings) as bridge:
         conn = Conn(bridge.bootstrap, timeout=60)
         asked = {"groups": [{"group": group, "topics": None} for group in PROBES]}
@@ -111,9 +106,8 @@ def test_a_recorded_envelope_of_unsorted_headers_is_read_beside_the_new_form(tmp
 
 
 @pytest.mark.parametrize("kind", [*LISTENERS[:2], APACHE[0]])
-@pytest.mark.protocol_0_11
 def test_8c11f9c_and_this_program_read_each_others_unsorted_headers_in_order(kind, tmp_path):
-    old, sdk = releases.program("8c11f9c"), f"python-{protocol_of(kind)}"
+    old, sdk = releases.program("8c11f9c"), sdk_for(kind)
     with deployment(kind, tmp_path, program=old) as bridge:
         conn = Conn(bridge.bootstrap, timeout=60)
         assert mktopic(conn, "limited.topic", 1, released.LIMITS) == 0
@@ -166,7 +160,7 @@ def test_a_compacted_topic_of_the_release_stays_without_limits(program, kind, tm
 
 
 @pytest.mark.parametrize("kind", [pytest.param("any", marks=pytest.mark.release("upgrades")), *APACHE])
-@pytest.mark.protocol_0_11
+@pytest.mark.protocol_0_11  # the release sends requests without the context that Iggy 0.10 requires
 def test_a_gateway_that_cannot_store_the_cluster_id_keeps_it(program, kind):
     """Its user may not create the stream for the id. Later it gets a user who may."""
     with deployment(kind, IGGY_STREAM="other") as bridge:

@@ -7,6 +7,7 @@ import pytest
 
 from tests.operations.migration.sample_topics import alter
 from tests.operations.migration.target_disk import await_retention
+from tests.support.apache import SEGMENTS
 from tests.support.direct import DELETE_TOPIC
 from tests.support.manual import quoted_under
 from tests.support.migration import PATIENCE_S
@@ -63,7 +64,6 @@ def test_the_manuals_steps_replace_a_mapped_topic_with_old_records(tmp_path, aut
 
 
 @pytest.mark.parametrize("kind", ["any", pytest.param("apache", marks=pytest.mark.apache)])
-@pytest.mark.protocol_0_11
 def test_a_reset_a_new_user_and_a_new_cluster_log_keep_records_and_settings(kind, tmp_path, authority):
     (reset,) = quoted_under(CASES, "Gaps, purges and lost records", "iggy-gateway-kafka")
 
@@ -92,7 +92,6 @@ def test_a_reset_a_new_user_and_a_new_cluster_log_keep_records_and_settings(kind
         assert {name: topic._replace(committed=2) for name, topic in site.state().items()} == before
 
 
-@pytest.mark.protocol_0_11
 def test_the_manuals_steps_rebuild_a_table_of_offsets_with_an_unknown_message(tmp_path, authority):
     save, restore = quoted_under(CASES, "An unknown message in the table of offsets", "iggy-gateway-kafka")
 
@@ -114,7 +113,6 @@ def test_the_manuals_steps_rebuild_a_table_of_offsets_with_an_unknown_message(tm
 
 
 @pytest.mark.apache
-@pytest.mark.real_iggy
 def test_a_corrupt_batch_is_skipped_or_comes_back_from_a_shorter_backup(tmp_path, authority):
     (overwrite,) = quoted_under(CASES, "A corrupt batch", "dd")
     (skip,) = quoted_under(CASES, "A corrupt batch", "iggy-gateway-kafka")
@@ -134,7 +132,7 @@ def test_a_corrupt_batch_is_skipped_or_comes_back_from_a_shorter_backup(tmp_path
         site.create()
         site.write(VALUES[:2], committed=1)
         with stopped():
-            (segment,) = (one for one in iggy.folder.glob("data-0/**/*.log") if VALUES[1] in one.read_bytes())
+            (segment,) = (one for one in iggy.folder.glob(f"data-0/{SEGMENTS}") if VALUES[1] in one.read_bytes())
             shutil.copy(segment, tmp_path / "BACKUP.log")
 
         site.write(VALUES[2:], committed=1)

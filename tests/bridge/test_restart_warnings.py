@@ -14,14 +14,14 @@ from tests.support.permissions import MANAGE_TOPICS, PASSWORD, Root, log_in, per
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.build("asan"), pytest.mark.protocol_0_11]
+pytestmark = pytest.mark.build("asan")
 
 NEW = "the-new-password"
 READ_STREAMS, MANAGE_STREAMS = (b"\0" * at + b"\1" + b"\0" * (10 - at) for at in (5, 4))
 LACKS = "the gateway's own Iggy user lacks a permission"
 
 
-@pytest.fixture(params=["0.11", "any", *APACHE])  # with "any", the gateway speaks 0.12, and Root 0.11
+@pytest.fixture(params=["0.11", "any", *APACHE])  # with "any", the gateway speaks 0.12
 def server(request, tmp_path_factory, monkeypatch):
     lower_limits(monkeypatch, own_user_check_ms=200)
     with iggy_server(request.param, tmp_path_factory.mktemp("server")) as running:

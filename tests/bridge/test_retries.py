@@ -8,7 +8,7 @@ import struct
 
 import pytest
 
-from tests.bridge.kinds import APACHE
+from tests.bridge.kinds import APACHE, protocol_of
 from tests.bridge.load import Writer, create
 from tests.support import effort
 from tests.support.application import PATIENCE, read_log
@@ -33,6 +33,7 @@ VALUES = [b"debit 10", b"debit 20"]
 @pytest.fixture(scope="module", params=["0.11", *APACHE])
 def bridge(request):
     with deployment(request.param, THREADS=2) as started:
+        started.kind = request.param
         yield started
 
 
@@ -58,7 +59,6 @@ def test_a_retry_of_the_last_five_batches_gets_the_first_offset_and_time(bridge)
     assert not [line for line in bridge.gateway.lines("has lost records") if "five" in str(line)]
 
 
-@pytest.mark.protocol_0_11
 def test_a_retry_may_have_new_timestamps_and_another_codec(bridge):
     create(bridge.bootstrap, "rebuilt", 1)
     values = [b"%d" % number for number in range(300)]
@@ -77,7 +77,6 @@ def test_other_records_or_another_epoch_with_the_same_sequence_are_stored(bridge
     assert stored(bridge, "other") == VALUES + others + others
 
 
-@pytest.mark.protocol_0_11
 def test_a_batch_that_is_read_late_from_an_old_connection_is_not_stored_again(bridge):
     create(bridge.bootstrap, "late", 1)
     with connect(bridge) as old:
@@ -85,7 +84,7 @@ def test_a_batch_that_is_read_late_from_an_old_connection_is_not_stored_again(br
         for seq in range(0, 12, 2):
             send(bridge, "late", seq=seq)
         records = batch([(None, value) for value in VALUES], pid=7, epoch=0, seq=0)
-        assert perr(produce(old, [("late", 0, records)]))["err"] == 7
+        assert perr(produce(old, [("late", 0, records)]))["err"] == (7 if protocol_of(bridge.kind) == "0.11" else 45)
 
     assert stored(bridge, "late") == VALUES * 6
 

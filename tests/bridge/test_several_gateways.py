@@ -12,7 +12,7 @@ from tests.support.deployment import deployment
 from tests.support.kwire import Conn
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
 
-pytestmark = [pytest.mark.main("0.11"), pytest.mark.build("asan")]
+pytestmark = [pytest.mark.main("0.12"), pytest.mark.build("asan")]
 
 TOPIC = "shared"
 ROUNDS, RECORDS = 3, 50

@@ -11,7 +11,7 @@ import pytest
 
 from tests.bridge.answers import DENIED, Partition
 from tests.bridge.audience import MIB, QUIET, Audience
-from tests.bridge.kinds import APACHE
+from tests.bridge.kinds import APACHE, protocol_of
 from tests.support import effort, wire
 from tests.support.asks import write
 from tests.support.deployment import deployment
@@ -23,7 +23,7 @@ from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.standin import Standin
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.build("asan"), pytest.mark.protocol_0_11]
+pytestmark = pytest.mark.build("asan")
 
 SEED = effort.seed(1)
 PARTITIONS = {"by-kafka": 2, "by-iggy": 1}  # the name says which client creates the topic
@@ -31,7 +31,7 @@ CONSUMERS = 5  # and one more, whose right is withdrawn
 SMALL_BYTES = 1500  # a limit that leaves most of a partition for the next Fetch
 ONLY_USERS = b"\1" * 4 + b"\0" * 7  # permissions for the server and its users, and none for topics
 
-# The direct read has protocol 0.11. So our server accepts all versions, and a proxy refuses the newer ones.
+# Only protocol 0.11 has purges. So our server accepts all versions, and a proxy refuses the newer ones.
 BRIDGES = {
     "0.11": ("any", functools.partial(Named, version=wire.VERSION)),
     "0.12": ("any", None),
@@ -41,7 +41,7 @@ BRIDGES = {
 
 # The topics for which Iggy may reserve offsets. None has retention. Our listener reserves none, unless it has
 # the name of a release of Iggy.
-RESERVING = {"0.11": PARTITIONS, "0.12": [], "cluster": [], "apache": PARTITIONS}
+RESERVING = {"0.11": PARTITIONS, "0.12": [], "cluster": []}
 
 
 class Story:
@@ -52,9 +52,8 @@ class Story:
         self.numbers = itertools.count()
         self.direct = Direct(bridge.server.iggy_address)
         self.admin = log_in(bridge.bootstrap, ROOT_USER, ROOT_PASSWORD)
-        self.partitions = [
-            Partition(topic, n, topic in RESERVING[kind]) for topic, count in PARTITIONS.items() for n in range(count)
-        ]
+        reserving = RESERVING[protocol_of(kind)]
+        self.partitions = [Partition(topic, n, topic in reserving) for topic, count in PARTITIONS.items() for n in range(count)]
 
         self.direct.create("reader", permissions(everywhere=True))
         conns = [log_in(bridge.bootstrap, ROOT_USER, ROOT_PASSWORD) for _ in range(CONSUMERS)]
@@ -309,6 +308,7 @@ class Story:
         changes.append(self.fail_over if self.kind == "cluster" else self.lose_tail)
         steps = list(itertools.product(changes, (True, False))) * times
         steps = steps or [*((change, True) for change in changes), (self.purge, False)]
+        steps = [step for step in steps if step[0] != self.purge or self.direct.client.protocol == wire.VERSION]
         self.rng.shuffle(steps)
 
         for number, (change, is_watched) in enumerate(steps):

@@ -20,7 +20,7 @@ from tests.support.permissions import Root
 from tests.support.wait import wait_until
 from tests.support.wire import ident
 
-pytestmark = [pytest.mark.build("asan"), pytest.mark.spread, pytest.mark.protocol_0_11]
+pytestmark = [pytest.mark.build("asan"), pytest.mark.spread]
 
 POLL, TOPIC, LISTING = 100, 300, 301  # codes of src/iggy/commands.def
 SEND, PURGE = 160, 135  # operations
@@ -201,6 +201,7 @@ def test_a_write_is_not_served_before_iggy_has_acknowledged_it(kind):
 
 
 @pytest.mark.parametrize("kind", POLLING)
+@pytest.mark.protocol_0_11
 def test_the_writes_of_a_gateway_cost_its_consumers_few_requests_and_hide_no_other_write(kind):
     """A busy machine delays a consumer until the gateway must ask again, so the best attempt counts."""
     topics, rounds = [f"orders-{number}" for number in range(10)], 10

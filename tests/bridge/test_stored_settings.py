@@ -10,14 +10,14 @@ from confluent_kafka import TIMESTAMP_CREATE_TIME, TIMESTAMP_LOG_APPEND_TIME, Co
 
 from tests.bridge.kinds import APACHE
 from tests.bridge.stored_settings import BROKER, LOG, Admin, another, record
+from tests.support import wire
 from tests.support.asks import offset_at, setting
 from tests.support.deployment import deployment
 from tests.support.kwire import topic_id
 from tests.support.permissions import error
-from tests.support.sdk import Client
+from tests.support.sdk import Client, sdk_for
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
-from tests.support.wire import Connection, to_partition
 
 pytestmark = pytest.mark.build("asan")
 
@@ -31,8 +31,8 @@ ENDLESS = {"retention.ms": "-1", "retention.bytes": "-1"}
 
 
 @contextlib.contextmanager
-def iggy_client(bridge):
-    with contextlib.closing(Client("python-0.11", bridge.server.iggy_address)) as client:
+def iggy_client(bridge, kind="0.11"):
+    with contextlib.closing(Client(sdk_for(kind), bridge.server.iggy_address)) as client:
         client.login(user=ROOT_USER, password=ROOT_PASSWORD)
         yield client
 
@@ -107,9 +107,8 @@ def test_a_retention_beyond_136_years_is_endless_in_iggy_and_for_older_gateways(
         expiries = {iggy.topic(stream="kafka", topic=name)["expiry_us"] for name in ("endless", "long", "by-default")}
         assert expiries == {None}
 
-        conn = Connection(bridge.server.iggy_address, seconds=SECONDS)
-        conn.login(ROOT_USER, ROOT_PASSWORD)
-        stored = conn.poll(*LOG, 0, count=100)
+        with wire.Client(bridge.server.iggy_address, SECONDS) as raw:
+            stored = raw.poll(*LOG, 0, count=100)
         values = re.findall(rb"\x0c\0retention\.ms.\0([-\d]+)", b"".join(one["payload"] for one in stored[-1]))
         assert values == [b"-1"] * 3
 
@@ -209,9 +208,8 @@ def test_defaults_apply_on_every_gateway_and_their_retention_to_new_topics(one, 
 
 @pytest.mark.parametrize("kind", ["0.11", APACHE[0]])
 @pytest.mark.needs("iggy_python")
-@pytest.mark.protocol_0_11
 def test_iggy_clients_change_retention_and_the_log(kind):
-    with deployment(kind) as bridge, iggy_client(bridge) as iggy:
+    with deployment(kind) as bridge, iggy_client(bridge, kind) as iggy:
         admin = Admin(bridge.gateway)
         admin.create("t", SMALL | {"retention.ms": "9000"})
         iggy.update_topic(stream="kafka", topic="t", name="t", expiry_us=HOUR_MS * 1000)
@@ -222,9 +220,8 @@ def test_iggy_clients_change_retention_and_the_log(kind):
         known = bytes.fromhex(topic_id(admin.conn, "t"))
         good, late = (record(known, 9, {"segment.ms": value}) for value in "67")
         payloads = [b"garbage", good[:-1], *[record(known, 10, {}, version=2)] * 300, good, late]
-        with contextlib.closing(Connection(bridge.server.iggy_address, SECONDS)) as raw:
-            raw.login(ROOT_USER, ROOT_PASSWORD)
-            raw.send_messages(*LOG, to_partition(0), [(0, 1, payload, b"") for payload in payloads])
+        with wire.Client(bridge.server.iggy_address, SECONDS) as raw:
+            raw.send_messages(*LOG, wire.to_partition(0), [(0, 1, payload, b"") for payload in payloads])
         assert admin.own("t") == retention | {"segment.ms": "6"}
         wait_until(lambda: admin.lines("in an unknown version") == admin.lines("are not topic settings") == 1, seconds=90)
 
@@ -235,10 +232,9 @@ def test_iggy_clients_change_retention_and_the_log(kind):
 
 
 @pytest.mark.parametrize("kind", ["any", APACHE[0]])
-@pytest.mark.protocol_0_11
 def test_a_gateway_that_may_not_store_settings_derives_them_and_its_topics_keep_their_meaning(kind):
     compacted = ENDLESS | {"cleanup.policy": "compact"}
-    with deployment(kind, IGGY_STREAM="other", **ACCEPTS) as bridge, iggy_client(bridge) as iggy:
+    with deployment(kind, IGGY_STREAM="other", **ACCEPTS) as bridge, iggy_client(bridge, kind) as iggy:
         iggy.create_stream(name="shop")
         rights = {"global": {"read_streams": True, "manage_topics": True}}
         iggy.create_user(name="limited", password=ROOT_PASSWORD, permissions=rights)
@@ -304,7 +300,6 @@ def test_a_gateway_that_starts_without_the_log_stores_no_record_until_it_has_rea
 
 
 @pytest.mark.parametrize("kind", APACHE)
-@pytest.mark.real_iggy("apache-cluster")
 def test_settings_outlive_the_kill_of_a_node(kind):
     with deployment(kind) as bridge:
         admin = Admin(bridge.gateway)

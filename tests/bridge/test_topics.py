@@ -14,6 +14,7 @@ from tests.support.kwire import Conn, batch, fetch_all, mktopic, perr, produce, 
 pytestmark = pytest.mark.build("asan")
 
 OFFSETS = "__kafka_offsets"
+GROUP = "g" * 250  # with protocol 0.12, that topic has only the groups with such a long id
 UNKNOWN_TOPIC, INVALID_TOPIC, INVALID_CONFIG = 3, 17, 40
 
 
@@ -27,7 +28,6 @@ def describe(conn, topic):
 
 
 @pytest.mark.parametrize("kind", ["0.11", *APACHE])
-@pytest.mark.protocol_0_11
 def test_clients_can_only_read_the_topic_of_offsets(kind):
     with deployment(kind, AUTO_CREATE_TOPICS="true") as both:
         conn = Conn(both.bootstrap, timeout=60)
@@ -35,7 +35,7 @@ def test_clients_can_only_read_the_topic_of_offsets(kind):
         assert describe(conn, OFFSETS)["err"] == UNKNOWN_TOPIC
 
         assert mktopic(conn, "t") == 0
-        commit(conn, "g", "t", 5)
+        commit(conn, GROUP, "t", 5)
         assert describe(conn, OFFSETS)["internal"]
         assert not describe(conn, "t")["internal"]
 
@@ -49,7 +49,7 @@ def test_clients_can_only_read_the_topic_of_offsets(kind):
         ]
         assert errors == [INVALID_TOPIC] * 5
         assert len(fetch_all(conn, OFFSETS, t=60)) == 1
-        assert commits(conn, "g") == {("t", 0): 5}
+        assert commits(conn, GROUP) == {("t", 0): 5}
 
 
 @pytest.mark.parametrize("kind", [*ALL, "cluster"])

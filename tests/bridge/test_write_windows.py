@@ -10,7 +10,7 @@ from tests.support.deployment import deployment
 from tests.support.relay import Relay, _frames, delayed
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.build("asan")]
+pytestmark = pytest.mark.build("asan")
 
 ROUND_TRIP_SECONDS = 0.1
 MARKER = b"<record>"
@@ -40,7 +40,6 @@ def bridge(request):
     ("topic", "size", "codec", "joined"),
     [("small", 16_000, "none", 5), ("packed", 16_000, "zstd", 5), ("large", 900_000, "none", 4)],
 )
-@pytest.mark.protocol_0_11
 def test_one_write_takes_the_batches_that_a_producer_has_in_flight(bridge, topic, size, codec, joined):
     """A busy machine can delay the client's next requests, so it sends until one write is complete."""
     create(bridge.bootstrap, topic, 1)

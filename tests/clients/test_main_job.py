@@ -12,8 +12,8 @@ LIBRARIES = ("confluent-kafka-python", "kafka-python", "aiokafka")
 WITH_SDK = pytest.mark.needs("iggy_python")
 CASES = [
     pytest.param("embedded", "python-0.12", id="embedded", marks=[WITH_SDK, pytest.mark.main]),
-    pytest.param("0.11", "python-0.11", id="0.11", marks=[WITH_SDK, pytest.mark.main]),
-    pytest.param("0.12", "python-0.12", id="0.12", marks=WITH_SDK),
+    pytest.param("0.11", "python-0.11", id="0.11", marks=WITH_SDK),
+    pytest.param("0.12", "python-0.12", id="0.12", marks=[WITH_SDK, pytest.mark.main]),
     pytest.param("0.12", None, id="without-sdk", marks=pytest.mark.main),  # also runs where the SDK has no wheel
 ]
 

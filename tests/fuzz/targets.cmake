@@ -55,6 +55,7 @@ target_link_libraries(fuzz_scram PRIVATE igk_kafka)
 target_link_libraries(fuzz_command_line PRIVATE igk_app)
 target_link_libraries(fuzz_settings PRIVATE igk_config)
 target_link_libraries(fuzz_settings_table PRIVATE igk_backend_iggy)
+target_link_libraries(fuzz_lock_table PRIVATE igk_backend_iggy)
 
 # simulation.c replaces these calls.
 set(SIMULATED connect loop_call_wait loop_start pthread_cond_wait pthread_create pthread_join usleep uv_getaddrinfo)

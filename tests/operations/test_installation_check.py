@@ -167,7 +167,6 @@ def test_apaches_server_passes_with_a_kill(deploy: Deploy) -> None:
 
 
 @pytest.mark.apache
-@pytest.mark.real_iggy
 def test_a_buffered_topic_fails_on_apaches_server(deploy: Deploy) -> None:
     report = check_with_kill(deploy("apache", TOPIC_DURABILITY="buffered"))
     assert LOST in report.failures and "buffered" in report.text

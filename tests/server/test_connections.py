@@ -12,7 +12,7 @@ from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
-KINDS = ["embedded", "0.11"]
+KINDS = ["embedded", "0.12"]
 TIMEOUT = {"timeout": 60_000}
 LINGER_SECONDS = 0.9  # a little less than CONN_DRAIN_LINGER_MS
 

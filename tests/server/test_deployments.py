@@ -95,7 +95,7 @@ def test_the_image_has_the_program_where_apaches_chart_starts_it():
 
 @pytest.mark.parametrize("public, status", [(None, 401), ("true", 200)])
 def test_public_metrics_need_no_login_and_do_not_open_the_console(public, status):
-    with deployment("0.11", HTTP_ADDR="127.0.0.1:0", HTTP_PUBLIC_METRICS=public) as bridge:
+    with deployment("0.12", HTTP_ADDR="127.0.0.1:0", HTTP_PUBLIC_METRICS=public) as bridge:
         bridge.gateway.wait_for_line("serving the console")
         remote = {"Host": "gateway-0.example"}
         assert page(bridge.gateway.http_address, "/metrics", **remote)[0] == status

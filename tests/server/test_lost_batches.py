@@ -27,7 +27,7 @@ def send(conn, *sequences, is_corrupt=False):
     return [perr(produce(conn, [("t", 0, data)]))["err"] for data in batches]
 
 
-@pytest.mark.parametrize("kind", ["embedded", "0.11"])
+@pytest.mark.parametrize("kind", ["embedded", "0.12"])
 def test_later_batches_wait_only_while_the_first_one_is_retried(deploy, kind):
     conn = connect(deploy(kind, AUTO_CREATE_TOPICS="false"))
     assert send(conn, 1) == [UNKNOWN_TOPIC]
@@ -41,7 +41,7 @@ def test_later_batches_wait_only_while_the_first_one_is_retried(deploy, kind):
     assert send(conn, 2, 3) == [0, 0]
 
 
-@pytest.mark.parametrize("kind", one_in("packages", "embedded", ["embedded", "0.11"]))
+@pytest.mark.parametrize("kind", one_in("packages", "embedded", ["embedded", "0.12"]))
 def test_aiokafka_goes_on_after_it_has_given_up_a_record_for_a_deleted_topic(deploy, caplog, kind):
     server = deploy(kind, AUTO_CREATE_TOPICS="false")
     conn = connect(server)

@@ -63,7 +63,7 @@ ON_THE_BRIDGE = [
 ]
 
 
-@pytest.mark.parametrize(("kind", "cases"), [("embedded", ON_BOTH), ("0.11", ON_BOTH + ON_THE_BRIDGE)], ids=["log", "bridge"])
+@pytest.mark.parametrize(("kind", "cases"), [("embedded", ON_BOTH), ("0.12", ON_BOTH + ON_THE_BRIDGE)], ids=["log", "bridge"])
 def test_each_refusal_has_one_warning_with_the_client_and_the_way_out(kind, cases, deploy):
     server = deploy(kind).brokers[0]
     with connect(server) as conn:

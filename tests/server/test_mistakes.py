@@ -15,7 +15,7 @@ from tests.support.kwire import Conn, fetch_body, mktopic
 from tests.support.permissions import Root
 from tests.support.server import environment
 from tests.support.wait import wait_until
-from tests.support.wire import Refusal, tlv, to_partition
+from tests.support.wire import VERSION, Refusal, Session, tlv, to_partition
 
 pytestmark = pytest.mark.build("asan")
 
@@ -296,7 +296,7 @@ def test_a_limit_of_groups_is_named(setting, value, second):
 def test_a_version_of_iggys_protocol_that_is_not_served_names_the_setting():
     with deployment("embedded", iggy=True, IGGY_LISTEN_VERSIONS="0.12") as own:
         with pytest.raises(Refusal):
-            Root(own.iggy_address)
+            Session(own.iggy_address, version=VERSION)
         assert "setting=IGGY_KAFKA_IGGY_LISTEN_VERSIONS" in own.log()
 
 

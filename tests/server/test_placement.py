@@ -81,7 +81,7 @@ def consumes(conn):
     return conn
 
 
-@pytest.fixture(scope="module", params=["embedded", "0.11"])
+@pytest.fixture(scope="module", params=["embedded", "0.12"])
 def server(request):
     with deployment(request.param, THREADS=LOOPS) as started:
         with connect(started) as conn:

@@ -88,19 +88,41 @@ class Bridge:
             standin.start(0)
 
     @contextlib.contextmanager
-    def iggy_killed(self, is_synced: bool = False) -> Iterator[None]:
+    def iggy_killed(self, is_synced: bool = False, has_power: bool = False) -> Iterator[None]:
         """Iggy is down during the block. With crash_rules, it then starts as Losses.recover() describes."""
         with self.iggy_outage() if self.losses else contextlib.nullcontext():
             self.server.kill()
             yield
             self.server.start()
             if self.losses:
-                self.losses.recover(is_synced)
+                self.losses.recover(is_synced, has_power)
 
-    def kill_iggy(self, is_synced: bool = False) -> None:
+    def kill_iggy(self, is_synced: bool = False, has_power: bool = False) -> None:
         """The same, and Iggy starts again at once."""
-        with self.iggy_killed(is_synced):
+        with self.iggy_killed(is_synced, has_power):
             pass
+
+    @contextlib.contextmanager
+    def _iggy_stopped(self) -> Iterator[str]:
+        """Iggy's single node is down during the block, which gets its data directory."""
+        with self.cluster.restart() if isinstance(self.cluster, Standin) else contextlib.nullcontext():
+            self.server.stop()
+            yield str(self.server.folder / "data-0") if isinstance(self.server, Apache) else self.server.data
+            self.server.start()
+
+    def back_up_iggy(self) -> str:
+        """Stops Iggy, copies its data directory, and starts it. Returns the copy."""
+        with self._iggy_stopped() as data:
+            return shutil.copytree(data, os.path.join(tempfile.mkdtemp(dir=self.folder), "backup"))
+
+    def restore_iggy(self, backup: str | None = None) -> None:
+        """Iggy returns with a result of back_up_iggy(), or with an empty data directory."""
+        with self._iggy_stopped() as data:
+            shutil.rmtree(data)
+            if backup:
+                shutil.copytree(backup, data)
+            if isinstance(self.cluster, Standin):
+                self.cluster.rewind()
 
     def _folder(self, name):
         path = os.path.join(self.folder, name)
@@ -119,12 +141,15 @@ class Bridge:
     def iggy_server(self):
         return self.server
 
+    def _start_gateway(self) -> None:
+        address = self.proxy.address if self.proxy else self.server.iggy_address
+        self.gateway = gateway(address, self._folder("gateway"), host=self._host("gateway"), **self.settings).start()
+
     def start(self):
         self.server.start()
         try:
             self._start_proxy()
-            address = self.proxy.address if self.proxy else self.server.iggy_address
-            self.gateway = gateway(address, self._folder("gateway"), host=self._host("gateway"), **self.settings).start()
+            self._start_gateway()
         except BaseException:
             self.server.kill()
             self._close_proxy()
@@ -137,7 +162,8 @@ class Bridge:
     def __exit__(self, *error):
         """The gateway first: it ends whether or not its server is there."""
         try:
-            self.gateway.__exit__(*error)
+            if self.gateway:
+                self.gateway.__exit__(*error)
         finally:
             try:
                 self._close_proxy()
@@ -160,3 +186,9 @@ def iggy_server(kind, folder, hosts=(), tls=None, **settings):
 def gateway(address, folder=None, **settings):
     """A gateway in front of any Iggy server."""
     return Server(folder, BACKEND="iggy", IGGY_ADDR=address, INSTANCE_ID=1, **settings)
+
+
+def another_gateway(bridge, **settings):
+    """A second gateway with the bridge's Iggy server and settings."""
+    address = bridge.proxy.address if bridge.proxy else bridge.server.iggy_address
+    return gateway(address, **(bridge.settings | settings))

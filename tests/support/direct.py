@@ -1,4 +1,4 @@
-"""The topics of an Iggy server, read and changed through Iggy's protocol 0.11, without a gateway."""
+"""The topics of an Iggy server, read and changed through Iggy's protocol, without a gateway."""
 
 import collections
 import struct

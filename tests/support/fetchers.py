@@ -118,6 +118,5 @@ def checked_fetches(bootstrap: str, topics: Mapping[str, int], pause: float = 0.
         closing.set()
         for thread in threads:
             thread.join()
-
-    if failures:
-        raise failures[0]
+        if failures:  # also instead of a stall, which could count as inconclusive
+            raise failures[0]

@@ -1065,14 +1065,16 @@ def rnd(p="h"):
     return "%s-%s" % (p, os.urandom(5).hex())
 
 
-def mktopic(c, name, n=1, cfg=None, v=2):
-    """CreateTopics, then wait until every partition answers ListOffsets. Gives the error code (0 = there)"""
+def mktopic(c, name, n=1, cfg=None, v=2, rf=1):
+    """CreateTopics, then wait until every partition answers ListOffsets. Gives the error code (0 = there)
+
+    rf: Iggy 0.10 keeps a partition with one replica on one node. -1 is the server's default: all nodes."""
     r = c.rq(
         "CreateTopics",
         v,
         {
             "topics": [
-                {"name": name, "n": n, "rf": 1, "configs": [{"name": k, "value": x} for k, x in (cfg or {}).items()]}
+                {"name": name, "n": n, "rf": rf, "configs": [{"name": k, "value": x} for k, x in (cfg or {}).items()]}
             ]
         },
         t=max(c.limit, 20),

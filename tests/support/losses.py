@@ -2,8 +2,9 @@
 
 gap       A partition reserves offsets from its creation on. After a crash it shows its old end until the next
           write, which lands behind the reservation: at 65,537 after the first crash, also if it was empty.
-rollback  Only on 0.10: a partition returns to its last sync, here its creation. Its stored offsets are lost
-          too, unless the topic has consumer_offset_durability=persisted.
+          On 0.10, after a further crash its end is at least that offset, even without a message.
+rollback  Only on 0.10: a partition returns to its last sync, here its creation. If the power has failed, its
+          stored offsets are lost too, unless the topic has consumer_offset_durability=persisted.
 
 On 0.10, the messages of a topic with durability=persisted are exempt from both rules. Logins name that release.
 
@@ -88,12 +89,13 @@ class Partition:
             return self.shown(stored)
         return max(self.end_at_crash - 1, 0)
 
-    def crash(self, stored_end: int, rolls_back: bool) -> None:
+    def crash(self, stored_end: int, is_0_10: bool, rolls_back: bool) -> None:
         reserved = FIRST + max(self.shown(stored_end) - 1, 0) // LEASE * LEASE
         kept = [] if rolls_back else [run for run in self.runs if run[0] < stored_end]
+        end_min = self.runs[-1][1] if is_0_10 else 0
 
         self.runs = [*kept, (stored_end, reserved)]
-        self.end_at_crash = self.shown(stored_end - 1) + 1
+        self.end_at_crash = max(self.shown(stored_end - 1) + 1, end_min)
         if rolls_back:
             self.rollback_wall_us = time.time_ns() // 1000
 
@@ -130,9 +132,9 @@ class Losses(Faults):
         yield
         self.is_down = False
 
-    def recover(self, is_synced: bool = False) -> None:
+    def recover(self, is_synced: bool = False, has_power: bool = False) -> None:
         """Applies the rules to all topics. Call it during outage(), while the server runs.
-        is_synced: the crash came right after a sync, so there is no rollback."""
+        is_synced: the crash came right after a sync, so there is no rollback. has_power: only the process has ended."""
         assert self.is_down
         iggy, is_0_12 = _log_in(self.server_address)
         with contextlib.closing(iggy):
@@ -144,14 +146,14 @@ class Losses(Faults):
             self.topics |= dict.fromkeys(names, topic)
 
             options, rolls_back = _topic_header(reply, 0, is_0_12)[1], is_0_12 and not is_synced
-            if rolls_back and options.get("consumer_offset_durability") != b"persisted":
+            if rolls_back and not has_power and options.get("consumer_offset_durability") != b"persisted":
                 topic.offsets, topic.has_lost_offsets = {}, True
             if is_0_12 and options.get("durability") == b"persisted":
                 continue
 
             for at in _partition_places(reply, 0, is_0_12):
                 last, count = _get(reply, at + 16), _get(reply, at + 32)
-                topic[_get(reply, at, 4)].crash(last + 1 if last or count else 0, rolls_back)
+                topic[_get(reply, at, 4)].crash(last + 1 if last or count else 0, is_0_12, rolls_back)
 
     def partition(self, topic: str, number: int) -> Partition:
         """After recover()."""

@@ -3,8 +3,7 @@ keeps the users: the embedded log, or the Iggy server behind a bridge."""
 import struct
 
 from tests.support.kwire import Conn, batch, fetch_body, mktopic
-from tests.support.server import ROOT_PASSWORD, ROOT_USER
-from tests.support.wire import Connection, ident, name, stream_header, topic_header
+from tests.support.wire import VERSION, Client, ident, name
 
 PASSWORD = "a-password"
 NOT_SHOWN = -(2**31)
@@ -24,15 +23,13 @@ def permissions(everywhere=False, stream=0, topic=0, rights=()):
 
 
 class Root:
-    """Manages users as Iggy's clients do."""
+    """Manages users as Iggy's clients do. Where a server takes both protocols, `client` has 0.11."""
 
     def __init__(self, iggy_address):
-        self.client = Connection(iggy_address, 60)
-        self.client.login(ROOT_USER, ROOT_PASSWORD)
+        self.client = Client(iggy_address, first=VERSION)
 
     def rights_on(self, topic, rights, stream_name="kafka"):
-        stream, _ = stream_header(self.client.read(200, ident(stream_name)))
-        found, _ = topic_header(self.client.read(300, ident(stream_name) + ident(topic)))
+        stream, found = self.client.stream(stream_name), self.client.topic(stream_name, topic)
         return permissions(stream=stream["id"], topic=found["id"], rights=rights)
 
     def create(self, user, granted=None):

@@ -61,6 +61,7 @@ import subprocess
 import threading
 
 from tests import TESTS
+from tests.support import apache
 from tests.support.peers import HOME, installed
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
@@ -147,6 +148,13 @@ class Client:
             self.process.wait(5)
         except (OSError, subprocess.TimeoutExpired):
             self.kill()
+
+
+def sdk_for(kind):
+    """The SDK for the Iggy server of this kind of deployment. No Python SDK that pip has speaks 0.12.2."""
+    if kind in apache.APACHE_NODES:
+        return "python-0.11" if apache.version().generation == "0.11" else "rust-0.12"
+    return "python-0.12" if kind in ("0.12", "node", "cluster") else "python-0.11"
 
 
 def message(payload, headers=(), id=None):

@@ -1,11 +1,13 @@
 """Drives tests/peers/iggy/standin: a stand-in for a cluster of Apache Iggy 0.10 in front of our Iggy listener."""
 
 import collections
+import contextlib
 import dataclasses
 import json
 import os
 import subprocess
 import threading
+from collections.abc import Iterator
 
 from tests.support.network import Network, ip_of
 from tests.support.peers import HOME, installed
@@ -20,13 +22,17 @@ class Counters:
     refusals: collections.Counter  # by Iggy's error code, also in the sections of a fetch
     logins: int  # sessions that began; requests["user.login_register"] counts the attempts
     logouts: int
+    ended: int  # sessions that have ended, by a logout, by silence or by a control
+    unretired: int  # ended sessions that keep their place in the table, now
+    stored_offsets: int  # executed writes of an offset, changed or not
+    held_fetches: int  # replies under hold_fetches(), now
     replays: int  # repeated writes that got their first reply
     overlaps: int  # writes that were refused because the session had an uncommitted one
     invalid: list  # why requests were invalid
     uncommitted: int  # writes, now
     deleting: int  # topics whose deletion, or that of one of their groups, is pending now
     reading: int  # held reads of fetches, one for each partition, now
-    sessions: int  # now
+    sessions: int  # live ones, now
     deferred: int  # polls and fetches, now
 
 
@@ -119,6 +125,52 @@ class Standin:
     def end_sessions(self):
         self._do("end_sessions")
 
+    def limit_sessions(self, places: int) -> None:
+        """The table of live and unretired sessions has so many places instead of 8,192. Without a free one, a new
+        login gets 58."""
+        self._do("limit_sessions", places=places)
+
+    def hold_retirement(self, on: bool = True) -> None:
+        """Ended sessions keep their places, as with many partitions, instead of for at most 200 ms. Meanwhile a login
+        with the client id of such a session is evicted."""
+        self._do("hold_retirement", on=on)
+
+    @contextlib.contextmanager
+    def restart(self) -> Iterator[None]:
+        """All nodes are down during the block. Sessions and data stay."""
+        for node in range(len(self.addresses)):
+            self.stop(node, failover=False)
+        yield
+        for node in range(len(self.addresses)):
+            self.start(node)
+
+    def replay(
+        self, topic: str, partitions: list[int] | None = None, end: int = 0, offset: int | None = None, stream: str = "kafka", is_counted: bool = True
+    ) -> None:
+        """Call it during restart(). Until end_replay(), these partitions (None: all) answer each write with 58. Their
+        polls, fetches and counters show only the messages before `end`, and each of their stored offsets shows as
+        `offset` (None: as missing). A further call lets the replay advance. The real server begins with the true end
+        and offsets, while its counters show no message (is_counted=False), and then goes back."""
+        self._do("replay", stream=stream, topic=topic, partitions=partitions, end=end, offset=offset, is_counted=is_counted)
+
+    def end_replay(self, topic: str, partitions: list[int] | None = None, stream: str = "kafka") -> None:
+        self._do("end_replay", stream=stream, topic=topic, partitions=partitions)
+
+    def rewind(self, ops: int = 1_000_000) -> None:
+        """The history of metadata goes back by so many operations, and all sessions and connections end. A request that
+        names an operation of the future gets 58: at a partition at once, as a binding or a read of metadata after
+        3 s. The data stay; Bridge.restore_iggy() also replaces them."""
+        self._do("rewind", ops=ops)
+
+    def expire(self, topic: str, partitions: list[int] | None = None, stream: str = "kafka") -> None:
+        """Retention deletes all messages that these partitions (None: all) have now. After a single message, the
+        counters are those of a new partition, while a fetch from 0 shows the next offset 1."""
+        self._do("expire", stream=stream, topic=topic, partitions=partitions)
+
+    def stall(self, topic: str, partition: int, on: bool = True, stream: str = "kafka") -> None:
+        """Polls of this partition get no reply until the stall ends. In a fetch its read is held, as by hold_reads()."""
+        self._do("stall", stream=stream, topic=topic, partition=partition, on=on)
+
     def lease(self, ms):
         """A session ends after this time without a request, instead of 36 s."""
         self._do("lease", ms=ms)
@@ -167,6 +219,11 @@ class Standin:
         """The reads of fetches do not finish, as on a slow disk. They keep their part of the session's budget,
         and get 11001 at their deadline."""
         self._do("hold_reads", on=on)
+
+    def hold_fetches(self, on: bool = True) -> None:
+        """Fetches look at their partitions and read them, but their replies wait. So a partition that is written to
+        meanwhile has no section, although its message is acknowledged before the reply arrives."""
+        self._do("hold_fetches", on=on)
 
     def age_reads(self, ms: int) -> None:
         """The reads that are held now come so much closer to their deadline."""

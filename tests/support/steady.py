@@ -26,7 +26,8 @@ OLD_JAVA_CLASSES = f"{HOME}/steady:{HOME}/kafka39/libs/*:{HOME}/kafka/libs/*"  #
 COMMANDS = LIBRARIES | OLD_LIBRARIES | {"java-3.9": ["java", *OPTIONS, *LOG4J, "-cp", OLD_JAVA_CLASSES, "Steady"]}
 COMMANDS["kafkajs"] = ["env", f"NODE_PATH={HOME}/js/node_modules", "node", f"{TESTS}/clients/steady/kafkajs.js"]
 COMMANDS["sarama"] = [f"{HOME}/bin/steady-sarama"]
-IDEMPOTENT = ("java", "franz-go")  # by default
+COMMANDS["kafka-python"] = [f"{HOME}/py/bin/python", f"{TESTS}/clients/steady/kafka_python.py"]
+IDEMPOTENT = ("java", "franz-go", "kafka-python")  # by default
 
 
 class Steady(Application):

@@ -116,7 +116,7 @@ static void part_read(struct embedded *b, struct backend_committed *call, const 
         part->leader_epoch = found.leader_epoch;
         part->metadata = found.metadata;
     }
-    if (part->status == ST_NOT_FOUND || part->status == ST_UNKNOWN_ID) /* D12-12 */
+    if (part->status == ST_NOT_FOUND) /* D12-12 */
         part->status = ST_OK;
 }
 

@@ -10,6 +10,7 @@
 #include "backend/iggy/cluster/log_topic.h"
 #include "backend/iggy/core/iggy_impl.h"
 #include "backend/iggy/metadata/meta_topic.h"
+#include "backend/iggy/metadata/replica_watch.h"
 #include "backend/iggy/settings/settings_log.h"
 #include "base/mem.h"
 #include "iggy_client/moved.h"
@@ -156,6 +157,7 @@ void iggy_check_op(struct backend *b, struct backend_check *call) {
     op_start(&call->op, NULL);
     call->summary = NULL;
     call->has_reached_iggy = false;
+    call->health = replica_watch_sums(l->bridge->replica_watch);
     call->problem[0] = '\0';
     if (!k) {
         call->summary = l->stopping ? "the server is shutting down" : status_text(ST_NO_MEMORY);

@@ -10,15 +10,20 @@
 #include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/fetch/fetch_loop.h"
 #include "backend/iggy/groups/external_offsets.h"
+#include "backend/iggy/groups/group_index.h"
 #include "backend/iggy/groups/group_offsets.h"
+#include "backend/iggy/groups/last_commits.h"
 #include "backend/iggy/groups/offsets_topic.h"
+#include "backend/iggy/locks/lock_log.h"
 #include "backend/iggy/metadata/ends.h"
 #include "backend/iggy/metadata/feed.h"
 #include "backend/iggy/metadata/listing.h"
 #include "backend/iggy/metadata/other_streams.h"
+#include "backend/iggy/metadata/replica_watch.h"
 #include "backend/iggy/metadata/shared_listing.h"
 #include "backend/iggy/metadata/stream_room.h"
 #include "backend/iggy/metadata/topic_metadata.h"
+#include "backend/iggy/metadata/topic_names.h"
 #include "backend/iggy/metrics.h"
 #include "backend/iggy/pages/page_cache.h"
 #include "backend/iggy/pages/page_loop.h"
@@ -120,6 +125,7 @@ static void loop_on_stop(struct op *op) {
     producers_stop(l->producers);
     offsets_topic_stop(l->bridge->offsets_topic, l);
     settings_log_stop(l->bridge->settings_log, l);
+    lock_log_stop(l->bridge->base.locks, l);
     op_init(&l->router_stopped, l->loop, loop_on_router_stopped);
     iggy_router_stop(l->router, &l->router_stopped);
 }
@@ -128,6 +134,8 @@ static enum status loop_build(struct bridge_loop *l, struct bridge *b, struct lo
     l->bridge = b;
     l->loop = loop;
     list_init(&l->topic_commits);
+    for (size_t i = 0; i < COUNT_OF(l->metadata_commits); i++)
+        list_init(&l->metadata_commits[i]);
     list_init(&l->pauses);
     const struct iggy_router_settings router = {.loop = loop,
                                                 .cluster = b->settings.cluster,
@@ -141,6 +149,8 @@ static enum status loop_build(struct bridge_loop *l, struct bridge *b, struct lo
         st = metadata_cache_new(l, &l->metadata);
     if (!st)
         st = external_offsets_new(&l->external_offsets);
+    if (!st)
+        st = group_indexer_new(l, &l->group_indexer);
     if (!st)
         st = page_loop_new(l, &l->pages);
     if (!st)
@@ -212,9 +222,13 @@ static enum status bridge_build(struct bridge *b) {
     if (!st)
         st = turns_new(&b->turns);
     if (!st)
+        st = last_commits_new(&b->last_commits);
+    if (!st)
         st = other_streams_new(&b->other_streams);
     if (!st)
         st = shared_listing_new(&b->shared_listing);
+    if (!st)
+        st = topic_names_new(&b->topic_names);
     if (!st)
         st = group_renewal_new(&b->group_renewal);
     b->per_loop = mem_take_zeroed((size_t)b->settings.loops_count, sizeof *b->per_loop);
@@ -225,11 +239,15 @@ static enum status bridge_build(struct bridge *b) {
     if (!st)
         st = stream_room_new(b);
     if (!st)
+        st = replica_watch_new(b);
+    if (!st)
         st = settings_log_new(&b->per_loop[0], &b->settings_log);
     if (!st)
         st = offsets_topic_new(&b->per_loop[b->settings.loops_count - 1], &b->offsets_topic);
     if (!st && b->settings.has_cluster_log)
         st = cluster_log_new(&b->per_loop[b->settings.loops_count - 1], &b->log);
+    if (!st && !b->settings.has_cluster_log)
+        st = lock_log_new(&b->per_loop[0], &b->base.locks);
     return st ? st : bridge_choose_offsets(b);
 }
 
@@ -280,6 +298,7 @@ void iggy_backend_load_settings(struct backend *b) {
 
 void iggy_backend_watch_stream(struct backend *b) {
     stream_room_watch(bridge_of(b));
+    replica_watch_start(bridge_of(b));
 }
 
 enum status iggy_backend_join(struct backend *b, const struct iggy_membership *membership,
@@ -298,6 +317,7 @@ void iggy_backend_leave(struct backend *b) {
 void iggy_backend_stop(struct backend *backend) {
     struct bridge *b = bridge_of(backend);
     const int64_t deadline_ms = clock_ms() + CLOSE_WAIT_MS;
+    lock_log_leave(backend->locks);
     for (int i = 0; i < b->settings.loops_count; i++) {
         struct bridge_loop *l = &b->per_loop[i];
         op_init(&l->stop_op, l->loop, loop_on_stop);
@@ -317,6 +337,7 @@ void iggy_backend_free(struct backend *backend) {
         struct bridge_loop *l = &b->per_loop[i];
         producers_free(l->producers);
         external_offsets_free(l->external_offsets);
+        group_indexer_free(l->group_indexer);
         fetch_loop_free(l->fetch);
         page_loop_free(l->pages);
         metadata_cache_free(l->metadata);
@@ -328,6 +349,7 @@ void iggy_backend_free(struct backend *backend) {
     group_renewal_free(b->group_renewal);
     offsets_topic_free(b->offsets_topic);
     settings_log_free(b->settings_log);
+    lock_log_free(b->base.locks);
     cluster_log_free(b->log);
     commits_free(b->commits);
     mem_free(b->per_loop);
@@ -335,9 +357,12 @@ void iggy_backend_free(struct backend *backend) {
     page_cache_free(b->pages);
     seen_producers_free(b->seen_producers);
     stream_room_free(b->stream_room);
+    replica_watch_free(b->replica_watch);
     turns_free(b->turns);
+    last_commits_free(b->last_commits);
     other_streams_free(b->other_streams);
     shared_listing_free(b->shared_listing);
+    topic_names_free(b->topic_names);
     budget_free(b->decoding);
     budget_free(b->decoding_small);
     budget_free(b->answers);

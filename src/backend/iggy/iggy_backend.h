@@ -30,7 +30,7 @@ uint32_t iggy_backend_version(const struct backend *b);       /* enum iggy_versi
  */
 void iggy_backend_load_settings(struct backend *b);
 
-/* Begin to count the topics of the default stream (D6-23). Call it once, while the loops run. */
+/* Begin to count the default stream's topics (D6-23), and to watch replicas (D4-31). Once, while the loops run. */
 void iggy_backend_watch_stream(struct backend *b);
 
 /*

@@ -221,7 +221,7 @@ TEST(topics_are_found_by_id_and_a_recreated_topic_has_another_id) {
     turn_begin(&rig, 1, &other, start_topics);
     turn_end(&other);
     CHECK_EQ(part.status, ST_OK);
-    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_get_topics), 1);
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_get_topics), 0); /* the loops share the names of ids */
 
     struct backend_delete_part gone = {.topic = STR("t")};
     struct turn delete = {.delete_ = {.parts = &gone, .parts_count = 1}};

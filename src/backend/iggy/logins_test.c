@@ -60,15 +60,15 @@ static void expect_refresh(void) {
     fake_expect(&server, IGGY_CMD_get_streams, fake_seen(&server, IGGY_CMD_get_streams) + 2);
 }
 
-TEST(the_server_checks_each_login_and_forgets_its_session) {
+TEST(the_server_checks_each_login_and_one_connection_stays) {
     open_logins(IGGY_NEWEST, NULL);
     add_user(1, "alice", (struct iggy_permissions){.poll_messages = true});
     for (int i = 1; i <= 2; i++) {
         CHECK_EQ(log_in("alice", "secret"), ST_OK);
         CHECK_EQ(fake_seen(&server, IGGY_CMD_login_password), i);
-        CHECK_EQ(fake_seen(&server, IGGY_CMD_logout), i);
+        CHECK_EQ(fake_seen(&server, IGGY_CMD_logout), 0);
     }
-    fake_expect_conns(&server, 0);
+    fake_expect_conns(&server, 1);
     CHECK_EQ(may(&alice, ACTION_POLL, ACCESS_NO_TOPIC), ST_OK);
     CHECK_EQ(may(&alice, ACTION_SEND, ACCESS_NO_TOPIC), ST_DENIED);
     CHECK_EQ(may(&bob, ACTION_POLL, ACCESS_NO_TOPIC), ST_UNAVAILABLE); /* has never logged in */

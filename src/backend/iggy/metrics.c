@@ -4,6 +4,7 @@
 #include "backend/iggy/commits/commits.h"
 #include "backend/iggy/groups/offsets_topic.h"
 #include "backend/iggy/metadata/ends.h"
+#include "backend/iggy/metadata/replica_watch.h"
 #include "backend/iggy/metadata/stream_room.h"
 #include "backend/iggy/settings/group_settings.h"
 #include "backend/iggy/settings/settings_log.h"
@@ -33,6 +34,19 @@ static void write_nodes(const struct bridge *b, FILE *to) {
                          {"address", str_of(n->address)});
 }
 
+static void write_health(const struct bridge *b, FILE *to) {
+    const struct backend_health health = replica_watch_sums(b->replica_watch);
+    if (!health.is_known)
+        return;
+
+    metric_single(to, GATEWAY "under_replicated_partitions", METRIC_GAUGE,
+                  "Partitions with a replica that is not in sync, in front of several nodes of Iggy 0.10.",
+                  health.under_replicated_count);
+    metric_single(to, GATEWAY "offline_partitions", METRIC_GAUGE,
+                  "Partitions without a leader, in front of several nodes of Iggy 0.10.",
+                  health.offline_count);
+}
+
 void iggy_write_metrics(const struct backend *backend, const struct access_user *user, FILE *to) {
     const struct bridge *b = container_of(backend, const struct bridge, base);
     int64_t reconnects = 0, sessions = 0, in_doubt = 0, below_start = 0;
@@ -46,6 +60,7 @@ void iggy_write_metrics(const struct backend *backend, const struct access_user 
 
     write_durations(b, to);
     write_nodes(b, to);
+    write_health(b, to);
     ends_write_metrics(b->ends, user, to);
     if (b->commits)
         commits_write_metrics(b->commits, to);

@@ -163,7 +163,7 @@ static void tally_stream(struct start *s, struct str stream, const struct iggy_g
         topic_facts_of(s->bridge, version, stream, &res->topics[i], &f);
         if (f.is_buffered)
             tally_add(&s->records_at_risk, name);
-        else if (protocol_has_external_groups(version) && f.replicas_count == 1 && !f.persists_offsets &&
+        else if (protocol_has_external_groups(version) && !f.relies_on_replicas && !f.persists_offsets &&
                  !f.is_internal)
             tally_add(&s->offsets_at_risk, name);
     }
@@ -337,9 +337,15 @@ enum status bridge_connect(struct bridge *b, char reason_out[512]) {
         warn_of_durability(&s);
     if (!st)
         other_streams_announce(b, &s.server, clock_ms() + CALL_MS / 3);
+    s.server.hands_over = !st;
     blocking_close(&s.server);
 
     if (!st)
         warn_of_meta_stream(b);
+    if (!st && !settings->has_cluster_log && protocol_has_external_groups(b->version) &&
+        iggy_cluster_nodes_count(settings->cluster) > 1)
+        log_line(LOG_WARN, "iggy",
+                 "Iggy has several nodes, but high availability needs IGGY_KAFKA_CLUSTER=on",
+                 LINT("nodes", iggy_cluster_nodes_count(settings->cluster)));
     return st;
 }

@@ -162,7 +162,7 @@ static rd_kafka_resp_err_t wait_for_group(struct admin_tool *t, struct admin_cal
     return first_error(rd_kafka_group_result_partitions(results[0]));
 }
 
-rd_kafka_topic_partition_list_t *admin_group_offsets(struct admin_tool *t, const char *name) {
+rd_kafka_topic_partition_list_t *admin_group_offsets(struct admin_tool *t, const char *name, bool may_lack) {
     rd_kafka_ListConsumerGroupOffsets_t *request = rd_kafka_ListConsumerGroupOffsets_new(name, NULL);
     rd_kafka_topic_partition_list_t *offsets = NULL;
     struct admin_call call;
@@ -171,6 +171,8 @@ rd_kafka_topic_partition_list_t *admin_group_offsets(struct admin_tool *t, const
         call = tool_call_begin(t, SIDE_GROUPS);
         rd_kafka_ListConsumerGroupOffsets(call.client, &request, 1, call.options, call.queue);
         error = wait_for_group(t, &call, rd_kafka_ListConsumerGroupOffsets_result_groups, &offsets);
+        if (may_lack && offsets && error == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE)
+            error = RD_KAFKA_RESP_ERR_NO_ERROR;
     } while (tool_repeats(t, &call, error));
 
     rd_kafka_ListConsumerGroupOffsets_destroy(request);
@@ -209,25 +211,35 @@ bool admin_group_delete(struct admin_tool *t, const char *name) {
 
 /* ---- partitions ---- */
 
-rd_kafka_topic_partition_list_t *
-admin_log_offsets(struct admin_tool *t, const rd_kafka_topic_partition_list_t *partitions, int64_t at) {
+/* The partitions that have a leader, each with this offset. */
+static rd_kafka_topic_partition_list_t *led_partitions(const struct admin_tool *t,
+                                                       const rd_kafka_topic_partition_list_t *partitions,
+                                                       int64_t offset) {
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(partitions->cnt);
     for (int i = 0; i < partitions->cnt; i++) {
         const rd_kafka_topic_partition_t *p = &partitions->elems[i];
         const rd_kafka_metadata_partition_t *known = tool_partition(tool_topic(t, p->topic), p->partition);
         if (known && known->leader >= 0)
-            rd_kafka_topic_partition_list_add(list, p->topic, p->partition);
+            rd_kafka_topic_partition_list_add(list, p->topic, p->partition)->offset = offset;
     }
-    if (list->cnt == 0)
-        return list;
+    return list;
+}
 
+rd_kafka_topic_partition_list_t *
+admin_log_offsets(struct admin_tool *t, const rd_kafka_topic_partition_list_t *partitions, int64_t at) {
     t->retry_until_ms = clock_ms() + t->side.timeout_ms;
+    rd_kafka_topic_partition_list_t *list = NULL;
     rd_kafka_resp_err_t error;
     do {
-        for (int i = 0; i < list->cnt; i++)
-            list->elems[i].offset = at;
-        error =
-            rd_kafka_offsets_for_times(side_client(&t->side, SIDE_PEEKER), list, side_attempt_ms(&t->side));
+        if (list) { /* a partition may have gone offline meanwhile */
+            rd_kafka_topic_partition_list_destroy(list);
+            tool_refresh_metadata(t);
+        }
+
+        list = led_partitions(t, partitions, at);
+        error = list->cnt == 0 ? RD_KAFKA_RESP_ERR_NO_ERROR
+                               : rd_kafka_offsets_for_times(side_client(&t->side, SIDE_PEEKER), list,
+                                                            side_attempt_ms(&t->side));
         error = error ? error : first_error(list);
     } while (tool_repeats(t, NULL, error));
 

@@ -25,8 +25,8 @@ rd_kafka_consumer_group_state_t admin_group_listed_state(struct admin_tool *t, c
 
 bool admin_group_describe(struct admin_tool *t, const char *name, struct admin_group *out);
 
-/* The committed offsets. */
-rd_kafka_topic_partition_list_t *admin_group_offsets(struct admin_tool *t, const char *name);
+/* The committed offsets. may_lack: an offline partition is no failure, and has its error in the list. */
+rd_kafka_topic_partition_list_t *admin_group_offsets(struct admin_tool *t, const char *name, bool may_lack);
 
 bool admin_group_commit(struct admin_tool *t, const char *name,
                         const rd_kafka_topic_partition_list_t *offsets);

@@ -51,7 +51,7 @@ static const char *number_cell(struct admin_tool *t, int64_t number) {
 
 static struct tool_table offsets_table(struct admin_tool *t, const struct admin_group *g) {
     struct tool_table table = {.widths = {15, 15, 10, 15, 15, 15, 15, 15}};
-    rd_kafka_topic_partition_list_t *rows = admin_group_offsets(t, g->name);
+    rd_kafka_topic_partition_list_t *rows = admin_group_offsets(t, g->name, true);
     if (!rows)
         return table;
 
@@ -71,8 +71,9 @@ static struct tool_table offsets_table(struct admin_tool *t, const struct admin_
         const struct admin_member *m = p->opaque;
         const int64_t end = admin_offset_in(ends, p);
         const char *lag = end < 0 || p->offset < 0 ? "-" : TOOL_TEXT(t, "%" PRId64, end - p->offset);
-        TOOL_ROW(t, &table, g->name, p->topic, number_cell(t, p->partition), number_cell(t, p->offset),
-                 number_cell(t, end), lag, m ? m->id : none, m ? m->host : none, m ? m->client_id : none);
+        TOOL_ROW(t, &table, g->name, p->topic, number_cell(t, p->partition),
+                 p->err ? "?" : number_cell(t, p->offset), number_cell(t, end), lag, m ? m->id : none,
+                 m ? m->host : none, m ? m->client_id : none);
     }
     return table;
 }

@@ -151,7 +151,9 @@ static bool set_offsets(struct admin_tool *t, const struct offset_reset *r,
     for (rd_kafka_topic_partition_t *p = plan->elems; p < plan->elems + plan->cnt; p++) {
         const int64_t start = admin_offset_in(starts, p), end = admin_offset_in(ends, p);
         const int64_t current = admin_offset_in(committed, p);
-        if (end < 0 || (start < 0 && !is_timed))
+        const bool has_start =
+            start >= 0 || (is_timed && rd_kafka_topic_partition_list_find(starts, p->topic, p->partition));
+        if (end < 0 || !has_start)
             return tool_fail(t, "The partition %s-%d does not exist or has no leader.", p->topic,
                              (int)p->partition);
         if (r->mode == ARG_SHIFT_BY && current < 0)
@@ -186,7 +188,7 @@ static bool reset_group(struct admin_tool *t, const struct offset_reset *r, cons
             t, "Assignments can only be reset if the group '%s' is inactive, but the current state is %s.",
             name, rd_kafka_consumer_group_state_name(g.state));
 
-    const rd_kafka_topic_partition_list_t *committed = admin_group_offsets(t, name);
+    const rd_kafka_topic_partition_list_t *committed = admin_group_offsets(t, name, false);
     if (!committed || !add_partitions(t, r, name, committed, plan))
         return false;
     if (plan->cnt == 0) {

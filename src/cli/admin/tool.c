@@ -95,6 +95,15 @@ void tool_connect(struct admin_tool *t) {
         give_up(t);
 }
 
+void tool_refresh_metadata(struct admin_tool *t) {
+    const rd_kafka_metadata_t *newer = side_metadata(&t->side, SIDE_PEEKER, SILENT_MS);
+    if (!newer)
+        return;
+
+    rd_kafka_metadata_destroy(t->metadata);
+    t->metadata = newer;
+}
+
 const rd_kafka_metadata_topic_t *tool_topic(const struct admin_tool *t, const char *name) {
     for (int i = 0; i < t->metadata->topic_cnt; i++)
         if (strcmp(t->metadata->topics[i].topic, name) == 0)

@@ -46,6 +46,9 @@ void tool_choose_broker(struct admin_tool *t, struct setting_list overrides);
 /* Waits for the broker up to --timeout, also while its name does not resolve. A failure ends the process. */
 void tool_connect(struct admin_tool *t);
 
+/* Ends the results of tool_topic. Without a response, the old metadata stays. */
+void tool_refresh_metadata(struct admin_tool *t);
+
 /* NULL: the topic, or the partition, does not exist. */
 const rd_kafka_metadata_topic_t *tool_topic(const struct admin_tool *t, const char *name);
 const rd_kafka_metadata_partition_t *tool_partition(const rd_kafka_metadata_topic_t *topic, int32_t index);

@@ -73,6 +73,22 @@ static void release_positions(struct consume_tool *c) {
     c->printer.positions = c->committed = NULL;
 }
 
+/* An offline partition must not stop the others. It gets its start from auto.offset.reset when it returns. */
+static rd_kafka_resp_err_t remove_leaderless(struct consume_tool *c, rd_kafka_topic_partition_list_t *list) {
+    const rd_kafka_metadata_t *known = nullptr;
+    const rd_kafka_resp_err_t error =
+        rd_kafka_metadata(c->client.kafka, 0, nullptr, &known, side_call_ms(&c->client.tool.side));
+    if (error)
+        return error;
+
+    for (const rd_kafka_metadata_topic_t *t = known->topics; t < known->topics + known->topic_cnt; t++)
+        for (int i = 0; i < t->partition_cnt; i++)
+            if (t->partitions[i].leader < 0)
+                rd_kafka_topic_partition_list_del(list, t->topic, t->partitions[i].id);
+    rd_kafka_metadata_destroy(known);
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
 /* Sets the offsets in *starts to the committed ones, and where the group has none, to c->start_offset. */
 static rd_kafka_resp_err_t find_starts(struct consume_tool *c, rd_kafka_topic_partition_list_t *starts) {
     rd_kafka_t *kafka = c->client.kafka;
@@ -94,6 +110,8 @@ static rd_kafka_resp_err_t find_starts(struct consume_tool *c, rd_kafka_topic_pa
     }
 
     if (missing->cnt > 0)
+        error = remove_leaderless(c, missing);
+    if (!error && missing->cnt > 0)
         error = rd_kafka_offsets_for_times(kafka, missing, side_call_ms(&c->client.tool.side));
     error = error ? error : first_error(missing);
     for (int i = 0; !error && i < missing->cnt; i++)

@@ -296,9 +296,13 @@ static void enqueue_with_headers(struct produce_tool *p, const rd_kafka_message_
 /* Each record ends within delivery.timeout.ms. */
 static void flush(struct produce_tool *p) {
     enqueue_pending(p);
-    while (rd_kafka_flush(p->client.kafka, RECORD_POLL_MS) == RD_KAFKA_RESP_ERR__TIMED_OUT)
+    while (rd_kafka_flush(p->client.kafka, RECORD_POLL_MS) == RD_KAFKA_RESP_ERR__TIMED_OUT) {
+        /* The library purges once after a fatal error, and misses a record that is between its queues. */
+        if (rd_kafka_fatal_error(p->client.kafka, NULL, 0))
+            rd_kafka_purge(p->client.kafka, RD_KAFKA_PURGE_F_QUEUE);
         if (record_stop_is_overdue)
             report_note("waiting for the broker to confirm the last records; a second signal does not wait");
+    }
 }
 
 /* False: the command stops at this line. */

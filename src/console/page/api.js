@@ -53,6 +53,7 @@ import { queryText } from "./address.js";
  *     gateways: Gateway[],
  *     disk: {free_bytes: number, size_bytes: number} | null,
  *     iggy_nodes: {address: string, state: string}[] | null,
+ *     partition_health: {under_replicated: number, offline: number} | null,
  *     refused: Refusal[] | null}} Overview
  *
  * @typedef {{at: number, error: string | null, topic: string | null, group: string | null,

@@ -12,7 +12,7 @@ import { FIRST_TOPIC_ADVICE } from "./topics.js";
 /** @typedef {import("./api.js").Overview} Overview */
 
 /** @param {Overview} overview */
-function summary({ ready, problem, backend, version, now, started_at, user, refused }) {
+function summary({ ready, problem, backend, version, now, started_at, user, refused, partition_health }) {
     const facts = [
         { embedded: "Embedded log", iggy: "In front of Apache Iggy" }[backend] ?? "No storage",
         `version ${version}`,
@@ -20,17 +20,19 @@ function summary({ ready, problem, backend, version, now, started_at, user, refu
         user && `logged in as ${user}`,
     ];
     const state = ready ? badge("Ready", "good") : badge("Not ready", "bad");
+    const health = partition_health?.offline ? badge("Partitions offline", "bad") : null;
     return [
-        heading(["Overview", state, refusedBadge(refused ?? [], now)], facts.filter(Boolean).join(" · ")),
+        heading(["Overview", state, health, refusedBadge(refused ?? [], now)], facts.filter(Boolean).join(" · ")),
         problem && el("p.notice.bad", {}, problem),
     ];
 }
 
 /** @param {Overview} overview */
-function totalFigures({ totals, disk }) {
+function totalFigures({ totals, disk, partition_health: health }) {
     return figures({
         Topics: link(count(totals?.topics), "topics"),
         Partitions: count(totals?.partitions),
+        ...(health && { "Under-replicated": count(health.under_replicated), Offline: count(health.offline) }),
         Groups: link(count(totals?.groups), "groups"),
         Records: count(totals?.records),
         Stored: size(totals?.size_bytes),

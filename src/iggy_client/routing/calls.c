@@ -11,6 +11,10 @@
 #define PAUSE_MS_FIRST 20
 #define PAUSE_MS_MAX   1000
 #define MISSES_MAX     3 /* tries at a follower that does not have a new topic yet */
+#define PLACE_TRIES    4 /* for a place among Iggy's waits, in about 100 ms */
+
+/* A node that lags learns of an operation on metadata sooner. Later, the operation may be of a lost history. */
+#define OPERATION_MS 1000
 
 /* After this much silence, an overdue call that is not delivered ends its connection. */
 #define UNDELIVERED_MS 2000
@@ -18,6 +22,7 @@
 void routing_begin(const struct routing *r, struct routing_call *c, int64_t now_ms) {
     assert((c->target == ROUTING_TO_PRIMARY) == (c->key != 0));
     c->attempts = r->attempts;
+    c->history = r->history;
     c->began_ms = now_ms;
     c->is_patient |= c->target == ROUTING_TO_LEADER ? c->writes : c->target != ROUTING_TO_PRIMARY;
     c->is_patient |= c->seeks_write && r->members_count == 0;
@@ -109,7 +114,7 @@ static struct routing_step step_search(struct routing *r, struct routing_call *c
         return step_anywhere(r, c, ROUTING_SEND, route->read_turn + (uint32_t)c->pause.count, connected,
                              now_ms);
 
-    bool gives_up = !call_may_wait(c, now_ms) || (!c->is_patient && route_is_given_up(route, now_ms));
+    bool gives_up = !call_may_wait(c, now_ms) || (!c->is_patient && route_is_given_up(r, route, now_ms));
     if (now_ms < route->pause.until_ms)
         return gives_up ? step_fail : step_wait(route->pause.until_ms);
 
@@ -129,6 +134,27 @@ static bool members_are_down(const struct routing *r) {
     return true;
 }
 
+/* Members refuse during an election. One pause is always allowed, as a slow member can use up the time. */
+static struct routing_step step_at_primary(struct routing *r, struct routing_call *c, int32_t primary,
+                                           uint64_t connected, int64_t now_ms) {
+    if (witnesses_suffice(r, c, primary))
+        return step_at(r, c, ROUTING_SEND, primary, connected, now_ms);
+
+    const int32_t witness = witnesses_next(r, c, primary, now_ms);
+    if (c->witness_until_ms != 0) { /* so it may also wait for a node that takes no connection */
+        c->node = witness;
+        return (struct routing_step){.action = ROUTING_CONFIRM};
+    }
+    if (witness != ROUTING_NO_NODE)
+        return step_at(r, c, ROUTING_CONFIRM, witness, connected, now_ms);
+    if (c->refusers == 0 || (c->pause.count > 0 && !call_may_wait(c, now_ms)))
+        return step_fail;
+
+    c->refusers = 0;
+    call_pause(r, c, now_ms);
+    return step_wait(c->pause.until_ms);
+}
+
 static struct routing_step step_on_route(struct routing *r, struct routing_call *c, struct route *route,
                                          uint64_t connected, int64_t now_ms) {
     bool needs_context = c->target == ROUTING_TO_PRIMARY && !c->has_context && r->version >= IGGY_0_12_0;
@@ -143,7 +169,7 @@ static struct routing_step step_on_route(struct routing *r, struct routing_call 
     if (!lacks_context && members_are_down(r) && now_ms >= route->pause.until_ms)
         step = step_anywhere(r, c, ROUTING_SEND, route->turn, connected, now_ms);
     else if (!lacks_context && route_is_good(r, route))
-        step = step_at(r, c, ROUTING_SEND, route->primary, connected, now_ms);
+        step = step_at_primary(r, c, route->primary, connected, now_ms);
     else
         step = step_search(r, c, route, connected, now_ms);
 
@@ -152,14 +178,14 @@ static struct routing_step step_on_route(struct routing *r, struct routing_call 
     return step;
 }
 
-struct routing_step routing_next(struct routing *r, struct routing_call *c, uint64_t connected,
-                                 int64_t now_ms) {
+static struct routing_step step_of(struct routing *r, struct routing_call *c, uint64_t connected,
+                                   int64_t now_ms) {
     if (now_ms < c->pause.until_ms)
         return step_wait(c->pause.until_ms);
 
     if (c->target == ROUTING_TO_NODE)
         return routing_watches(r, c->node) ? (struct routing_step){.action = ROUTING_SEND} : step_fail;
-    if (r->is_isolated && !c->is_urgent)
+    if ((r->is_isolated && !c->is_urgent) || routing_meets_stall(r, c, now_ms))
         return step_fail;
     if (c->asks_nodes) {
         c->asks_nodes = false;
@@ -173,6 +199,19 @@ struct routing_step routing_next(struct routing *r, struct routing_call *c, uint
 
     struct route *route = call_route(r, c);
     return route ? step_on_route(r, c, route, connected, now_ms) : step_fail;
+}
+
+struct routing_step routing_next(struct routing *r, struct routing_call *c, uint64_t connected,
+                                 int64_t now_ms) {
+    struct routing_step step = step_of(r, c, connected, now_ms);
+    if (step.action != ROUTING_CONFIRM)
+        c->witness_until_ms = 0;
+    if (step.action == ROUTING_SEND && c->awaits_replay && !routing_has_replayed(r, c->key, c->node))
+        step.action = ROUTING_PROBE;
+
+    step.names_operation = r->members_count > 0 && now_ms - c->began_ms < OPERATION_MS;
+    c->losses = r->losses;
+    return step;
 }
 
 /* ---- results ---- */
@@ -236,6 +275,7 @@ static void on_written(struct routing *r, const struct routing_call *c) {
     route->primary = c->node;
     route->epoch = r->nodes[c->node].epoch;
     route->is_stale = false;
+    route->stalled_until_ms = 0;
     route->failures = 0;
     route->pause = (struct routing_pause){0};
 }
@@ -253,6 +293,9 @@ bool routing_on_answer(struct routing *r, struct routing_call *c, uint32_t code,
 
     switch (iggy_error_retry(code)) {
     case IGGY_RETRY_LATER:
+        if (code == IGGY_ERR_DEFERRED_POLL_CAPACITY_EXCEEDED && c->may_poll &&
+            c->pause.count + 1 >= PLACE_TRIES)
+            return false;
         return call_pause(r, c, now_ms);
     case IGGY_RETRY_NEW_NUMBER:
         c->in_doubt &= !committed;
@@ -277,7 +320,20 @@ bool routing_on_answer(struct routing *r, struct routing_call *c, uint32_t code,
     c->in_doubt &= code != 0 && !committed;
     if (code == 0 && c->writes)
         on_written(r, c);
+    if (code == 0 && c->writes && c->target == ROUTING_TO_PRIMARY) {
+        r->nodes[c->node].written_ms = now_ms;
+        routing_on_write_taken(r, c, now_ms);
+    }
     return follower_may_be_late(r, c, code) && call_pause(r, c, now_ms);
+}
+
+bool routing_on_probe(struct routing *r, struct routing_call *c, uint32_t code, int64_t now_ms) {
+    assert(c->awaits_replay && !c->writes);
+    if (code != 0 && code != IGGY_ERR_CONSUMER_OFFSET_NOT_FOUND)
+        return routing_on_answer(r, c, code, false, now_ms);
+
+    routing_on_write_taken(r, c, now_ms);
+    return routing_has_replayed(r, c->key, c->node) || call_pause(r, c, now_ms);
 }
 
 bool routing_on_loss(struct routing *r, struct routing_call *c, int64_t now_ms) {

@@ -105,6 +105,8 @@ bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t n
     a->number = ++r->attempts;
     a->epoch = n->epoch;
     a->began_ms = now_ms;
+    a->commit = r->commit;
+    a->history = r->history;
     if (n->pause.count > 0)
         n->pause.until_ms = now_ms + PROBE_MS;
     if (a->logs_in && n->login_pause.count > 0)
@@ -129,6 +131,7 @@ bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t n
 
 static void node_down(struct routing *r, struct routing_node *n, int64_t now_ms) {
     if (!n->is_down) {
+        routing_note_loss(r, (int32_t)(n - r->nodes));
         n->is_down = true;
         n->down_ms = now_ms;
         r->logins_work = false;
@@ -192,6 +195,10 @@ void routing_on_attempt(struct routing *r, const struct routing_attempt *a, enum
     case ROUTING_CONNECTED:
         node_up(n, now_ms);
         n->pause = (struct routing_pause){0};
+        if (a->watches && n->has_closed) {
+            n->has_closed = false;
+            n->restart_ms = now_ms;
+        }
         r->last_node = a->watches ? r->last_node : a->node;
         if (a->logs_in) {
             r->logins_work = true;
@@ -220,7 +227,8 @@ void routing_on_attempt(struct routing *r, const struct routing_attempt *a, enum
     }
 }
 
-void routing_on_disconnect(struct routing *r) {
+void routing_on_disconnect(struct routing *r, int32_t node) {
+    routing_note_loss(r, node);
     r->logins_work = false;
 }
 

@@ -6,6 +6,8 @@
 #define CALM_MS        2000 /* without a failure; the next one begins a new row */
 #define LATE_MS        1000 /* a follower that works has a committed message sooner */
 
+#define HEARTBEAT_TIMEOUT_MS 5000 /* Iggy's default; then the other members begin an election */
+
 /* A view that no node has named for this long is of a cluster that was set up again. */
 #define VIEW_MS 30000
 
@@ -43,8 +45,18 @@ static bool route_is_failing(const struct route *route, int64_t now_ms) {
     return route->failures > 0 && now_ms - route->failed_ms < CALM_MS;
 }
 
-bool route_is_given_up(const struct route *route, int64_t now_ms) {
-    return route_is_failing(route, now_ms) && now_ms >= route->give_up_ms;
+/* franz-go retries every 5 s. A refusal in the last moments of the election would double its pause. */
+static bool route_is_electing(const struct routing *r, const struct route *route, int64_t now_ms) {
+    if (r->version < IGGY_0_12_0 || route->primary == ROUTING_NO_NODE || !r->nodes[route->primary].is_down)
+        return false;
+
+    const int64_t down_ms = now_ms - r->nodes[route->primary].down_ms;
+    return down_ms >= HEARTBEAT_TIMEOUT_MS && down_ms < ROUTING_ELECTION_MS;
+}
+
+bool route_is_given_up(const struct routing *r, const struct route *route, int64_t now_ms) {
+    return route_is_failing(route, now_ms) && now_ms >= route->give_up_ms &&
+           !route_is_electing(r, route, now_ms);
 }
 
 void route_fail(struct routing *r, struct route *route, int64_t now_ms) {
@@ -72,6 +84,8 @@ void route_fail(struct routing *r, struct route *route, int64_t now_ms) {
 }
 
 void route_take(struct routing *r, struct route *route, int32_t primary, int64_t now_ms) {
+    if (primary != route->primary)
+        route->stalled_until_ms = 0;
     route->primary = primary;
     route->epoch = primary == ROUTING_NO_NODE ? 0 : r->nodes[primary].epoch;
     route->named_ms = now_ms;

@@ -6,6 +6,9 @@
  *   votes.c   the leader that each node names: quorum, elections, and nodes that have lost their peers
  *   logins.c  when a connection or a login may be tried, and what its result says about the node
  *   routes.c  the primary of each partition, and the leader of the metadata
+ *   restarts.c  whether a partition has replayed its log, and whether the server's history has gone back
+ *   stalls.c  writes that a primary has taken and does not answer
+ *   witnesses.c  reads that a deposed primary must not answer
  *   calls.c   the steps of one request: routing_begin -> routing_next -> routing_on_answer or routing_on_loss
  *
  * From protocol 0.12 on, a node names the primary (GetPartitionRoute). With 0.11 only a write shows it: a
@@ -25,13 +28,17 @@
 #define ROUTING_ROUTES_MAX 200000 /* at this limit, the oldest route is removed */
 #define ROUTING_NO_NODE    (-1)
 
-/* Requests wait this long for a primary that moves, and for one whose node is down. Then they fail at once. */
+/* Requests wait this long for a primary that moves, and for one whose node is down (G-12). */
 #define ROUTING_MOVE_MS 2000
 #define ROUTING_DOWN_MS 250
 
 #define ROUTING_WATCH_MS 1000 /* between two checks of a node by the watcher */
 
 #define ROUTING_ELECTION_MS 8000 /* at most, from the loss of a leader or primary to the next one */
+
+/* A write without a response is checked after the first time, and then at intervals of the second. */
+#define ROUTING_STALL_MS       2000
+#define ROUTING_STALL_CHECK_MS 250
 
 #define ROUTING_LOGINS_MAX 4 /* under way at the same time (G-16) */
 
@@ -61,6 +68,9 @@ struct routing_node {
     struct routing_pause pause; /* before the next connection */
     uint64_t failed_attempt;    /* the last one */
     uint32_t epoch;             /* connections and routes of an earlier one have ended */
+    uint64_t loss;              /* the number of its last lost or failed connection, in routing.losses */
+    bool has_closed;            /* the watcher's connection, and has not accepted another one */
+    int64_t restart_ms;         /* the last time at which has_closed has changed; 0: never */
 
     int32_t logins_count;             /* under way, without checks of passwords */
     int64_t login_ms;                 /* when the last of them began */
@@ -73,6 +83,18 @@ struct routing_node {
     int64_t dissent_ms; /* since then it has named another leader than the majority; 0: it does not */
     bool is_outvoted;   /* that has lasted, so it has lost its peers (G-25) */
     bool is_searching;  /* it is outvoted, and keeps starting elections */
+
+    int64_t written_ms;        /* when it last confirmed a write to a partition */
+    int64_t stalled_until_ms;  /* until then it counts as leaving such a write unanswered */
+    int64_t failed_witness_ms; /* when it has last refused a ROUTING_CONFIRM, or left one unanswered */
+};
+
+/* The first write that a partition has taken at a node since that node may have restarted (G-70). */
+struct route_replay {
+    bool has_ended;
+    int32_t node;
+    uint64_t losses;  /* routing.losses when the write was sent */
+    int64_t ended_ms; /* of its response */
 };
 
 /* The way to a partition, or to the metadata. */
@@ -85,6 +107,11 @@ struct route {
     uint32_t view;
     int64_t doubted_ms; /* since then, nodes have named only lower views; 0: they have not */
     struct iggy_partition_context context;
+    struct route_replay replay;
+
+    int64_t stalled_until_ms; /* until then new writes fail at once, because the primary answers none */
+    int64_t asked_ms;         /* when `witness` was asked for the route because of a stall */
+    int32_t witness;
 
     uint32_t read_turn;        /* 0.11: selects the copy to read while the primary is unknown */
     int64_t late_end, late_ms; /* a copy has stood at this end since then; 0: none has */
@@ -121,6 +148,11 @@ struct routing {
     struct routing_login logins[ROUTING_LOGINS_MAX];
     int64_t spare_ms; /* no LOGIN_SPARE begins before this time */
 
+    uint64_t losses; /* connections that were lost or have failed; each may be a restart of its node */
+    uint64_t commit; /* the highest operation on metadata that a login or a change has shown */
+    uint64_t group_deletion; /* the operation of the last one in a cluster; 0: none */
+    uint32_t history; /* how often that has gone back. Sessions of an earlier history have ended (G-71) */
+
     struct route leader;
     struct cache routes; /* of struct route */
     uint64_t random;
@@ -149,6 +181,8 @@ struct routing_attempt {
     uint64_t number;  /* out */
     uint32_t epoch;   /* out */
     int64_t began_ms; /* out */
+    uint64_t commit;  /* out: that of the routing */
+    uint32_t history; /* out: the same */
 };
 
 enum routing_result {
@@ -166,7 +200,19 @@ void routing_on_attempt(struct routing *r, const struct routing_attempt *a, enum
                         int64_t now_ms);
 
 /* A connection that has worked was lost. An election may follow, so logins go one at a time. */
-void routing_on_disconnect(struct routing *r);
+void routing_on_disconnect(struct routing *r, int32_t node);
+
+/*
+ * The attempt has made a new session with protocol 0.12, as this operation on metadata. True: the server has
+ * lost operations, so all routes are gone and `history` is a new one.
+ */
+bool routing_on_login(struct routing *r, const struct routing_attempt *a, uint64_t commit) MUST_USE;
+
+/*
+ * A change of metadata was stored as this operation, so a later login notices its loss.
+ * deletes_group  a primary that lacks it would store a later offset for the old group, so each session names it
+ */
+void routing_on_change(struct routing *r, uint64_t commit, bool deletes_group);
 
 /* ---- the watcher ---- */
 
@@ -175,6 +221,12 @@ bool routing_watches(const struct routing *r, int32_t node);
 
 /* The node has not answered the watcher. It is down, and has a new epoch. */
 void routing_on_silence(struct routing *r, int32_t node, int64_t now_ms);
+
+/* The node has closed the watcher's connection, as it does when its process ends. */
+void routing_on_close(struct routing *r, int32_t node, int64_t now_ms);
+
+/* As iggy_cluster_restarted. */
+uint32_t routing_restarted(const struct routing *r, int64_t since_ms);
 
 /* A single server has answered the watcher. */
 void routing_on_ping(struct routing *r, int32_t node, int64_t now_ms);
@@ -218,12 +270,19 @@ struct routing_call {
     int32_t node; /* then that of the last step */
     int32_t copy; /* as in struct iggy_request */
     bool writes;
-    bool has_context; /* the caller has chosen the incarnation of the partition */
-    bool is_fetch;    /* of several partitions, which the caller groups again after a refusal */
-    bool is_patient;  /* it waits for a primary until its deadline */
-    bool seeks_write; /* as in struct iggy_request */
-    bool is_urgent;   /* a lease depends on it */
+    bool has_context;   /* the caller has chosen the incarnation of the partition */
+    bool is_fetch;      /* of several partitions, which the caller groups again after a refusal */
+    bool is_patient;    /* it waits for a primary until its deadline */
+    bool seeks_write;   /* as in struct iggy_request */
+    bool is_urgent;     /* a lease depends on it */
+    bool may_poll;      /* a plain poll, which needs no place among Iggy's waits, can replace it (D2-42) */
+    bool awaits_replay; /* it is not sent before its partition has taken a write (G-70) */
+    struct iggy_replicas replicas; /* as in struct iggy_request */
 
+    uint32_t witnesses, refusers; /* replicas that have answered ROUTING_CONFIRM with a route, and without */
+    int64_t witness_until_ms;     /* then the present ROUTING_CONFIRM counts as lost; 0: never */
+    uint64_t losses;              /* those of the routing at its last step */
+    uint32_t history;             /* that of the routing at its beginning */
     bool in_doubt; /* a try may have been executed. Repeat it only with its number, in its session */
     bool asks_nodes;
     uint64_t attempts; /* at its beginning */
@@ -235,6 +294,8 @@ enum routing_action {
     ROUTING_SEND,      /* to call->node */
     ROUTING_ASK_ROUTE, /* GetPartitionRoute to call->node; then routing_on_route or routing_on_ask_failed */
     ROUTING_ASK_NODES, /* GetClusterMetadata; then routing_on_nodes or routing_on_ask_failed */
+    ROUTING_PROBE, /* a write that stores nothing, to call->node; then routing_on_probe or routing_on_loss */
+    ROUTING_CONFIRM, /* GetPartitionRoute to call->node; then routing_on_confirmation */
     ROUTING_WAIT,
     ROUTING_FAIL,
 };
@@ -242,7 +303,8 @@ enum routing_action {
 struct routing_step {
     enum routing_action action;
     int64_t until_ms;                      /* of ROUTING_WAIT */
-    struct iggy_partition_context context; /* of ROUTING_SEND, for a call without one */
+    struct iggy_partition_context context; /* of ROUTING_SEND and ROUTING_PROBE, for a call without one */
+    bool names_operation; /* of its context. A single server knows each operation that it has shown (G-20) */
 };
 
 void routing_begin(const struct routing *r, struct routing_call *c, int64_t now_ms);
@@ -252,16 +314,22 @@ struct routing_step routing_next(struct routing *r, struct routing_call *c, uint
                                  int64_t now_ms);
 
 /*
- * These three return whether the call continues with routing_next.
+ * These four return whether the call continues with routing_next.
  * code       Iggy's error code, or 0
  * committed  the response is the result of the execution, so it also decides about earlier tries
  */
 bool routing_on_answer(struct routing *r, struct routing_call *c, uint32_t code, bool committed,
                        int64_t now_ms) MUST_USE;
+/* The response to ROUTING_PROBE. */
+bool routing_on_probe(struct routing *r, struct routing_call *c, uint32_t code, int64_t now_ms) MUST_USE;
 /* The call was sent, and its connection has ended. */
 bool routing_on_loss(struct routing *r, struct routing_call *c, int64_t now_ms) MUST_USE;
 /* code 0: no usable response. */
 bool routing_on_ask_failed(struct routing *r, struct routing_call *c, uint32_t code, int64_t now_ms) MUST_USE;
+
+/* After ROUTING_CONFIRM; the call continues. res NULL: it has no route; code 0: nor an error. */
+void routing_on_confirmation(struct routing *r, struct routing_call *c, uint32_t code,
+                             const struct iggy_get_partition_route_res *res, int64_t now_ms);
 
 /* A call that was sent, and has no response. */
 struct routing_wait {
@@ -281,6 +349,26 @@ enum routing_verdict {
 enum routing_verdict routing_on_overdue(struct routing *r, const struct routing_call *c,
                                         const struct routing_wait *w, int64_t now_ms) MUST_USE;
 
+/* Whether routing_on_stall applies to this step of the call. */
+bool routing_may_stall(const struct routing *r, const struct routing_call *c, enum routing_action action);
+
+struct routing_stall {
+    bool has_moved;  /* the partition has another primary: continue as after ROUTING_LOSE */
+    bool ends_wait;  /* continue as after ROUTING_ABANDON, and keep asking */
+    int32_t witness; /* send GetPartitionRoute to this node, for routing_on_witness; or ROUTING_NO_NODE */
+};
+
+/* The node's kernel has the call, which has no response. Ask every ROUTING_STALL_CHECK_MS (G-73). */
+struct routing_stall routing_on_stall(struct routing *r, const struct routing_call *c, int64_t sent_ms,
+                                      int64_t now_ms) MUST_USE;
+
+/* Takes the route only if its view is higher than the known one. */
+void routing_on_witness(struct routing *r, uint64_t key, const struct iggy_get_partition_route_res *res,
+                        int64_t now_ms);
+
+/* Whether the call must fail instead of waiting, also behind an earlier write, because its partition stalls. */
+bool routing_meets_stall(const struct routing *r, const struct routing_call *c, int64_t now_ms);
+
 /* Whether the code refuses only this change of metadata, so that later changes need not wait for it. */
 bool routing_is_blocked(const struct routing *r, const struct routing_call *c, uint32_t code);
 
@@ -299,4 +387,10 @@ int32_t routing_member(const struct routing *r, int32_t copy);
 
 /* Equal for partitions whose reads go to one node now. ROUTING_NO_NODE: the primary is unknown or down. */
 int32_t routing_primary(struct routing *r, uint64_t key);
+
+/* Whether the node's answers about this partition are current. Always true with protocol 0.11. */
+bool routing_has_replayed(const struct routing *r, uint64_t key, int32_t node);
+
+/* As iggy_router_replayed_ms. */
+int64_t routing_replayed_ms(const struct routing *r, uint64_t key);
 #endif

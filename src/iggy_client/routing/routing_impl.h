@@ -38,6 +38,22 @@ int32_t votes_lost_leader(const struct routing *r, int32_t node, int64_t now_ms)
 /* Whether a new connection to the node would probably wait or fail. */
 bool routing_is_closed(const struct routing *r, int32_t node, int64_t now_ms);
 
+/* ---- restarts.c ---- */
+
+/* A connection to the node was lost or has failed, so the node may restart. */
+void routing_note_loss(struct routing *r, int32_t node);
+
+/* The call's partition has admitted its last try, a write or a probe. */
+void routing_on_write_taken(struct routing *r, const struct routing_call *c, int64_t now_ms);
+
+/* ---- witnesses.c ---- */
+
+/* Whether a read of this call at the primary is known to be current. True if the call names no replicas. */
+bool witnesses_suffice(const struct routing *r, const struct routing_call *c, int32_t primary);
+
+/* The member to ask for the route; those that have failed come last. ROUTING_NO_NODE: none is left. */
+int32_t witnesses_next(struct routing *r, struct routing_call *c, int32_t primary, int64_t now_ms);
+
 /* ---- routes.c ---- */
 
 /* Adds a route that is missing. It is valid until the next call. NULL: no memory. */
@@ -50,7 +66,7 @@ bool route_is_good(const struct routing *r, const struct route *route);
 void route_fail(struct routing *r, struct route *route, int64_t now_ms);
 
 /* Whether the route has failed for so long that requests no longer wait for it. */
-bool route_is_given_up(const struct route *route, int64_t now_ms);
+bool route_is_given_up(const struct routing *r, const struct route *route, int64_t now_ms);
 
 /* A node has named this primary, or ROUTING_NO_NODE. */
 void route_take(struct routing *r, struct route *route, int32_t primary, int64_t now_ms);

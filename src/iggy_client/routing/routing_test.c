@@ -62,6 +62,56 @@ TEST(a_lower_view_is_taken_only_when_no_node_names_the_higher_one_any_more) {
     CHECK_EQ(routing_primary(&r, KEY), 1);
 }
 
+/* G-70 */
+TEST(a_probe_counts_for_its_node_until_that_loses_a_connection) {
+    start(IGGY_NEWEST);
+    name_primary(2, 1);
+    struct routing_call read = begin(false);
+    read.awaits_replay = true;
+
+    CHECK_EQ(routing_next(&r, &read, ALL, now).action, ROUTING_PROBE);
+    routing_on_disconnect(&r, 2);
+    CHECK(routing_on_probe(&r, &read, IGGY_ERR_CONSUMER_OFFSET_NOT_FOUND, now));
+    CHECK_EQ(routing_replayed_ms(&r, KEY), INT64_MAX);
+
+    now += 100;
+    CHECK_EQ(routing_next(&r, &read, ALL, now).action, ROUTING_PROBE);
+    CHECK(routing_on_probe(&r, &read, IGGY_ERR_CONSUMER_OFFSET_NOT_FOUND, now));
+    routing_on_disconnect(&r, 1);
+    CHECK_EQ(sends_to(&read), 2);
+    CHECK_EQ(routing_replayed_ms(&r, KEY), now);
+
+    name_primary(1, 2);
+    CHECK_EQ(routing_next(&r, &read, ALL, now).action, ROUTING_PROBE);
+}
+
+/* G-20 */
+TEST(a_call_in_a_cluster_names_its_operation_only_at_first) {
+    start(IGGY_NEWEST);
+    name_primary(2, 1);
+    struct routing_call write = begin(true);
+
+    CHECK(routing_next(&r, &write, ALL, now).names_operation);
+    CHECK(!routing_next(&r, &write, ALL, now + 1000).names_operation);
+}
+
+/* G-71 */
+TEST(only_a_login_below_one_that_had_ended_before_it_begins_a_new_history) {
+    struct routing_attempt first = {.logs_in = true}, second = first, third = first, fourth = first;
+    start(IGGY_NEWEST);
+    name_primary(2, 1);
+    CHECK(routing_may_connect(&r, &first, now) && routing_may_connect(&r, &second, now));
+    CHECK(!routing_on_login(&r, &second, 51) && !routing_on_login(&r, &first, 50));
+    CHECK_EQ(routing_primary(&r, KEY), 2);
+
+    routing_on_attempt(&r, &first, ROUTING_CONNECTED, now);
+    routing_on_attempt(&r, &second, ROUTING_CONNECTED, now);
+    CHECK(routing_may_connect(&r, &third, now) && routing_may_connect(&r, &fourth, now));
+    CHECK(routing_on_login(&r, &third, 2) && !routing_on_login(&r, &fourth, 3));
+    CHECK_EQ(r.history, 1);
+    CHECK_EQ(routing_primary(&r, KEY), ROUTING_NO_NODE);
+}
+
 /* G-11 */
 TEST(with_0_11_reads_follow_the_node_that_took_a_write) {
     start(IGGY_0_11);

@@ -127,7 +127,7 @@ static void cluster_tick(void) {
         world.is_down[n] = world.is_down[n] ? world.now < FAULTS_MS && !fault(800) : fault(3000);
         for (int32_t i = 0; world.is_down[n] && i < SESSIONS; i++) {
             if (world.sessions[i].connected >> n & 1)
-                routing_on_disconnect(&world.routing);
+                routing_on_disconnect(&world.routing, n);
             world.sessions[i].connected &= ~(UINT64_C(1) << n);
         }
     }
@@ -194,7 +194,7 @@ static bool is_outdated(const struct simulated_session *s, int32_t node) {
 
 static void disconnect(struct simulated_session *s, int32_t node) {
     s->connected &= ~(UINT64_C(1) << node);
-    routing_on_disconnect(&world.routing);
+    routing_on_disconnect(&world.routing, node);
 }
 
 /* Ends the attempt, unless it hangs. */

@@ -198,7 +198,7 @@ static enum status check_type(const struct check *c) {
 /* Iggy acknowledges a record when half of its copies have it, but at least two and at most three (D6-5). */
 static enum status check_in_sync(const struct check *c) {
     int64_t wanted;
-    int quorum = c->settings->replicas_max < 5 ? 2 : 3;
+    int quorum = replicas_write_quorum(c->settings->replicas_max);
     assert(c->settings->replicas_max > 1);
     if (number_parse(c->value, &wanted) && wanted <= quorum)
         return ST_OK;
@@ -460,6 +460,26 @@ static enum status options_show(const struct kafka_settings *s, struct arena *a,
     return ST_OK;
 }
 
+/* The storage does not follow the defaults here, so its own value is the true one. */
+static void entry_overrule(struct config_entry *entry, struct str value) {
+    if (str_equal(entry->value, value))
+        return;
+
+    entry->value = entry->default_value = value;
+    entry->node_value = entry->cluster_value = entry->server_value = STR_NULL;
+    entry->source = CONFIG_DEFAULT;
+}
+
+/* D6-17 */
+static void write_quorum_show(const struct kafka_settings *s, const struct backend_topic *topic,
+                              struct config_entry *out) {
+    static const char *const quorums[] = {"1", "2", "3"};
+    if (topic->copies_count > 0 && s->replicas_max > 1 &&
+        strcmp(backend_iggy_protocol(s->backend), "0.11") != 0)
+        entry_overrule(&out[topic_config_find(STR("min.insync.replicas"))],
+                       str_of(quorums[replicas_write_quorum(topic->copies_count) - 1]));
+}
+
 enum status topic_configs_show(const struct kafka *k, struct arena *a, struct setting_list stored,
                                const struct backend_topic *topic, struct config_entry *out) {
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
@@ -476,15 +496,9 @@ enum status topic_configs_show(const struct kafka *k, struct arena *a, struct se
     for (size_t i = 0; i < COUNT_OF(rows); i++)
         config_entry_layer(k, stored, &out[i]);
 
-    /* Where the storage does not follow the defaults, its own value is the true one. */
-    for (int32_t i = 0; i < topic->defaults_count; i++) {
-        struct config_entry *entry = &out[topic_config_find(topic->defaults[i].key)];
-        if (str_equal(entry->value, topic->defaults[i].value))
-            continue;
-        entry->value = entry->default_value = topic->defaults[i].value;
-        entry->node_value = entry->cluster_value = entry->server_value = STR_NULL;
-        entry->source = CONFIG_DEFAULT;
-    }
+    for (int32_t i = 0; i < topic->defaults_count; i++)
+        entry_overrule(&out[topic_config_find(topic->defaults[i].key)], topic->defaults[i].value);
+    write_quorum_show(&k->settings, topic, out);
 
     for (int32_t i = 0; i < topic->settings_count; i++) {
         int32_t row = topic_config_find(topic->settings[i].key);

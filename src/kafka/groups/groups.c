@@ -10,6 +10,8 @@
 #include "net/loop.h"
 #include "net/timer.h"
 
+#define JOIN_LOCK_WAIT_MS 15000 /* above a failover of Iggy, and the wait for a killed gateway */
+
 struct groups {
     struct coordinator *coordinator; /* owned */
     /* Guards the coordinator. Its own loop locks. Other loops only trylock, so none of them blocks. */
@@ -20,6 +22,8 @@ struct groups {
     struct timer timer;
     struct group_saves saves;
     struct coordination_events events;
+    struct group_locks *locks; /* borrowed, or NULL */
+    struct group_lock_events lock_events;
     struct op attach, stop, retime;
     bool retimes; /* under the lock: retime was posted */
 };
@@ -151,15 +155,85 @@ void groups_attach(struct groups *g, struct coordination *coordination) {
     loop_post(&g->attach);
 }
 
-static void job_begin(struct op *op) {
-    struct groups_job *job = container_of(op, struct groups_job, post);
+static bool groups_has_members(struct group_lock_events *events, struct str group) {
+    struct groups *g = container_of(events, struct groups, lock_events);
+    pthread_mutex_lock(&g->lock);
+    const bool has_members = coordinator_serves(g->coordinator, group);
+    pthread_mutex_unlock(&g->lock);
+    return has_members;
+}
+
+static void groups_on_lost(struct group_lock_events *events, struct str group) {
+    struct groups *g = container_of(events, struct groups, lock_events);
+    pthread_mutex_lock(&g->lock);
+    coordinator_drop(g->coordinator, group, clock_ms());
+    groups_unlock(g);
+}
+
+void groups_use_locks(struct groups *g, struct group_locks *locks, struct str host, int32_t port) {
+    if (!locks)
+        return;
+
+    g->locks = locks;
+    g->lock_events = (struct group_lock_events){.has_members = groups_has_members, .lost = groups_on_lost};
+    locks->attach(locks, &g->lock_events, host, port);
+}
+
+struct job_locks job_locks_of_join(const struct str *group, int64_t now_ms) {
+    return (struct job_locks){.groups = group,
+                              .count = 1,
+                              .takes = true,
+                              .deadline_ms = now_ms + JOIN_LOCK_WAIT_MS,
+                              .elsewhere = GROUP_NOT_AVAILABLE};
+}
+
+static void job_run(struct groups_job *job) {
     struct groups *g = job->groups;
-    atomic_fetch_sub(&g->posted, 1);
     pthread_mutex_lock(&g->lock);
     g->beginning = job;
     job->begin(job, g->coordinator, clock_ms());
     g->beginning = NULL;
     groups_unlock(g);
+}
+
+static void job_begin(struct op *op);
+
+/* The last group's job runs at once, so that a later commit cannot pass it. */
+static void job_on_lock(struct group_lock_call *call, enum lock_result result) {
+    struct groups_job *job = container_of(call, struct groups_job, lock);
+    const enum group_outcome outcome = result == LOCK_ALLOWED     ? GROUP_OK
+                                       : result == LOCK_ELSEWHERE ? job->locks.elsewhere
+                                                                  : GROUP_LOADING;
+    if (job->locks.outcomes)
+        job->locks.outcomes[job->lock_at] = outcome;
+    else
+        job->refusal = outcome;
+
+    if (job->refusal) {
+        groups_job_end(job);
+    } else if (++job->lock_at == job->locks.count) {
+        job_run(job);
+    } else {
+        atomic_fetch_add(&job->groups->posted, 1);
+        op_init(&job->post, job->groups->loop, job_begin);
+        loop_post(&job->post);
+    }
+}
+
+static void job_begin(struct op *op) {
+    struct groups_job *job = container_of(op, struct groups_job, post);
+    struct groups *g = job->groups;
+    atomic_fetch_sub(&g->posted, 1);
+
+    for (; g->locks && job->lock_at < job->locks.count; job->lock_at++) {
+        job->lock = (struct group_lock_call){.group = job->locks.groups[job->lock_at],
+                                             .takes = job->locks.takes,
+                                             .deadline_ms = job->locks.deadline_ms,
+                                             .done = job_on_lock};
+        if (job->lock.group.len > 0 && !g->locks->start(g->locks, &job->lock))
+            return;
+    }
+    job_run(job);
 }
 
 bool groups_note_setting(struct groups *g, const char *setting) {
@@ -191,6 +265,12 @@ void groups_job_end_saved(struct groups_job *job, struct str group) {
 static void job_cancel_call(struct op *op) {
     struct groups_job *job = container_of(op, struct groups_job, cancel);
     struct groups *g = job->groups;
+    if (link_in_list(&job->lock.link)) {
+        list_remove(&job->lock.link);
+        job->refusal = GROUP_NOT_COORDINATOR;
+        groups_job_end(job);
+    }
+
     pthread_mutex_lock(&g->lock);
     if (!job->is_ended)
         coordinator_cancel(g->coordinator, job->waits, clock_ms());
@@ -249,8 +329,13 @@ static bool job_begin_here(struct groups_job *job) {
 
 void groups_submit(struct groups *g, struct groups_job *job, groups_begin_fn *begin, struct loop *loop,
                    op_fn *done) {
-    *job = (struct groups_job){
-        .waits = job->waits, .any_loop = job->any_loop, .groups = g, .begin = begin, .posts_count = 1};
+    assert(!job->any_loop || job->locks.count == 0);
+    *job = (struct groups_job){.locks = job->locks,
+                               .waits = job->waits,
+                               .any_loop = job->any_loop,
+                               .groups = g,
+                               .begin = begin,
+                               .posts_count = 1};
     op_init(&job->op, loop, done);
     op_start(&job->op, job_cancel);
     if (job_begin_here(job))

@@ -247,6 +247,21 @@ TEST(several_groups_are_answered_in_order_and_one_spoils_no_other) { /* D12-10, 
     }
 }
 
+TEST(only_a_group_that_was_read_renews_the_time_of_the_next) { /* D12-20 */
+    for (int is_read = 0; is_read < 2; is_read++) {
+        struct offset_fetch_req_group groups[] = {
+            {.group_id = is_read ? STR("g") : STR("lost"), .member_id = STR_NULL, .topics_count = -1},
+            {.group_id = STR("g"), .member_id = STR_NULL, .topics_count = -1},
+        };
+        struct call c;
+        call_open(&c, &call_managing);
+        call_run(&c, OFFSET_FETCH, 8, &(struct offset_fetch_req){.groups = groups, .groups_count = 2});
+        CHECK(call_fake.asked_ms > 0);
+        CHECK_EQ(call_fake.deadline_ms - call_fake.asked_ms > 3000, is_read);
+        call_close(&c);
+    }
+}
+
 TEST(no_groups_have_an_empty_answer) {
     struct call c;
     call_open(&c, &call_managing);

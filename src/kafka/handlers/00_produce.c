@@ -11,6 +11,7 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
+#include "kafka/brokers.h"
 #include "kafka/errors.h"
 #include "kafka/metrics.h"
 #include "kafka/missing.h"
@@ -184,6 +185,18 @@ static int16_t produce_refusal(struct request *r) {
     return is_known || request_has_stub(r) ? KERR_NONE : KERR_INVALID_REQUIRED_ACKS;
 }
 
+/*
+ * Each gateway serves each partition, and Produce has no leader epoch. So a producer that has seen only this
+ * gateway would not ask for the others, and could stand when it dies (D4-32). With acks=0 it would not retry.
+ */
+static bool producer_must_refresh(const struct request *r) {
+    if (produce_in(r)->acks == 0 || !brokers_are_several(r))
+        return false;
+
+    const bool is_alone = !brokers_have_others(r);
+    return request_note_alone(r, is_alone) && !is_alone;
+}
+
 /* The parts, and a response of the same shape as the request. */
 static void produce_fill(struct produce *p, struct produce_res_partition *out, int16_t refusal) {
     struct request *r = p->request;
@@ -235,6 +248,9 @@ void produce_handle(struct request *r) {
     p->append.durable = in->acks == -1;
     p->append.zstd_allowed = r->version >= ZSTD_FROM;
     p->append.deadline_ms = r->arrived_ms + (has_timeout ? in->timeout_ms : PRODUCE_WAIT_MS_MAX);
+    p->append.is_refused = !refusal && producer_must_refresh(r);
+    if (p->append.is_refused)
+        request_assume_overlap(r);
     p->append.overlaps = r->overlaps && in->acks != 0;
     p->append.connection = r->connection;
     p->append.client_has_left = in->acks != 0 ? request_left_flag(r) : NULL;

@@ -82,12 +82,15 @@ static bool topic_add(struct metadata *m, const struct backend_topic *topic) {
         .partitions_count = topic->partitions_count,
     };
     for (int32_t i = 0; out->partitions && i < topic->partitions_count; i++) {
-        const struct int32s replicas = topic_leaders_replicas(&leaders, i);
-        out->partitions[i] = (struct metadata_res_partition){.partition_index = i,
-                                                             .leader_id = replicas.items[0],
-                                                             .leader_epoch = leaders.epoch,
-                                                             .replica_nodes = replicas,
-                                                             .isr_nodes = replicas};
+        const struct partition_brokers p = topic_leaders_partition(&leaders, i);
+        out->partitions[i] =
+            (struct metadata_res_partition){.error_code = p.leader < 0 ? KERR_LEADER_NOT_AVAILABLE : 0,
+                                            .partition_index = i,
+                                            .leader_id = p.leader,
+                                            .leader_epoch = leaders.epoch,
+                                            .replica_nodes = p.replicas,
+                                            .isr_nodes = p.in_sync,
+                                            .offline_replicas = p.offline};
     }
     return out->partitions != NULL;
 }
@@ -173,6 +176,7 @@ static void metadata_answer(struct metadata *m) {
         if (!topic_add(m, &found->topics[i]))
             return;
 
+    request_note_alone(r, !brokers_have_others(r));
     if (client_must_move(m))
         request_reply_last(r, &m->out);
     else
@@ -266,12 +270,12 @@ void metadata_handle(struct request *r) {
         metadata_refuse(r, r->version < ASK_BY_ID_FROM ? KERR_INVALID_REQUEST : KERR_UNKNOWN_SERVER_ERROR);
         return;
     }
+    admin_allow_listing(r);
     int32_t count = in->topics_count > 0 ? in->topics_count : 0;
     struct metadata *m = request_array(r, struct metadata, 1);
     struct backend_topics_part *parts = request_array(r, struct backend_topics_part, count);
     if (!parts)
         return;
-    admin_allow_listing(r);
     m->request = r;
     r->state = m;
     m->topics = (struct backend_topics){.user = r->user,

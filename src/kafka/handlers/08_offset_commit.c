@@ -1,5 +1,5 @@
 /*
- * OffsetCommit, v2-v9: stores how far a group has read.
+ * OffsetCommit, v2-v10: stores how far a group has read.
  *
  *   offset_commit_handle -> [coordinator's loop] check_begin -> offset_commit_on_checked -> backend_commit -> offset_commit_on_stored: answer
  *
@@ -7,7 +7,7 @@
  * - The response has no error for the whole request, so such an error is set for every partition (D12-4).
  * - Each entry of the request has its own error code, in the same order. If a partition has several entries, only the last offset is stored (D12-6).
  * - A negative offset deletes the stored one. A retention time (v2-v4) can only keep an offset longer (D12-3).
- * - v10 names topics by id, and is not served.
+ * - v10 names topics by id. The backend gets only the id, so the offset cannot reach a recreated topic (D12-1).
  */
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -22,8 +22,10 @@
 #include "net/loop.h"
 
 #define COMMIT_WAIT_MS     3000 /* D12-20 */
+#define LOCK_WAIT_MS       500  /* of that time (D11-131) */
 #define METADATA_BYTES_MAX 4096 /* Kafka's offset.metadata.max.bytes */
 #define EPOCHS_FROM        9
+#define IDS_FROM           10
 #define KEEP_LONGER_MS_MAX ((int64_t)100 * 365 * 24 * 3600 * 1000) /* sums of times cannot overflow */
 
 struct offset_commit {
@@ -53,8 +55,10 @@ static void offset_commit_answer(struct request *r, const struct offset_commit *
             request_array(r, struct offset_commit_res_partition, topic->partitions_count);
         if (!to)
             return;
-        out.topics[t] = (struct offset_commit_res_topic){
-            .name = topic->name, .partitions = to, .partitions_count = topic->partitions_count};
+        out.topics[t] = (struct offset_commit_res_topic){.name = topic->name,
+                                                         .topic_id = topic->topic_id,
+                                                         .partitions = to,
+                                                         .partitions_count = topic->partitions_count};
         for (int32_t i = 0; i < topic->partitions_count; i++, to++) {
             to->partition_index = topic->partitions[i].partition_index;
             to->error_code = o ? kerr_of_offsets(o->commit.parts[*part++].status) : code;
@@ -73,13 +77,15 @@ static void offset_commit_on_stored(struct op *op) {
 }
 
 /* The errors that need no backend. Without a backend, all partitions get the same one anyway (D12-7). */
-static enum status partition_problem(const struct request *r, struct str topic,
+static enum status partition_problem(const struct request *r, const struct backend_part *place,
                                      const struct offset_commit_req_partition *partition) {
     if (request_has_stub(r))
         return ST_OK;
-    if (!topic_name_is_valid(topic))
+    if (place->topic.len < 0 && uuid_is_zero(&place->id))
+        return ST_UNKNOWN_ID;
+    if (place->topic.len >= 0 && !topic_name_is_valid(place->topic))
         return ST_BAD_NAME;
-    if (partition->partition_index < 0)
+    if (place->topic.len >= 0 && partition->partition_index < 0) /* an unknown id would count first */
         return ST_NOT_FOUND;
     return partition->committed_metadata.len > METADATA_BYTES_MAX ? ST_TOO_BIG : ST_OK;
 }
@@ -97,30 +103,36 @@ static int64_t keep_longer_ms(const struct request *r) {
  * The part for an entry of the request: that of an earlier entry for the same partition, or a new one. When the hashes of two partitions
  * collide, a repeated partition can get a new part. Then both offsets are written, in the right order.
  */
-static struct backend_commit_part *part_for(struct offset_commit *o, struct str topic, uint64_t topic_hash,
-                                            int32_t partition) {
+static struct backend_commit_part *part_for(struct offset_commit *o, const struct backend_part *place,
+                                            uint64_t topic_hash) {
     struct backend_commit *c = &o->commit;
-    int32_t *latest = &o->latest[((uint32_t)topic_hash + (uint32_t)partition) & o->latest_mask];
+    int32_t *latest = &o->latest[((uint32_t)topic_hash + (uint32_t)place->partition) & o->latest_mask];
     const struct backend_commit_part *earlier = *latest > 0 ? &c->parts[*latest - 1] : NULL;
-    if (!earlier || earlier->partition != partition || !str_equal(earlier->topic, topic))
+    if (!earlier || earlier->partition != place->partition || !str_equal(earlier->topic, place->topic) ||
+        !uuid_equal(&earlier->id, &place->id))
         *latest = ++c->parts_count;
     return &c->parts[*latest - 1];
 }
 
 static void parts_fill(struct offset_commit *o) {
     const struct offset_commit_req *in = offset_commit_in(o->request);
+    const bool by_id = o->request->version >= IDS_FROM;
     int32_t *part_of_entry = o->part_of_entry;
     for (int32_t t = 0; t < in->topics_count; t++) {
-        struct str name = in->topics[t].name;
-        uint64_t hash = XXH3_64bits_withSeed(name.ptr, (size_t)name.len, o->seed);
+        struct backend_part place = {.topic = by_id ? STR_NULL : in->topics[t].name,
+                                     .id = in->topics[t].topic_id};
+        uint64_t hash = by_id ? XXH3_64bits_withSeed(place.id.b, sizeof place.id.b, o->seed)
+                              : XXH3_64bits_withSeed(place.topic.ptr, (size_t)place.topic.len, o->seed);
         for (int32_t i = 0; i < in->topics[t].partitions_count; i++) {
             const struct offset_commit_req_partition *from = &in->topics[t].partitions[i];
-            enum status problem = partition_problem(o->request, name, from);
-            struct backend_commit_part *part = problem ? &o->commit.parts[o->commit.parts_count++]
-                                                       : part_for(o, name, hash, from->partition_index);
+            place.partition = from->partition_index;
+            enum status problem = partition_problem(o->request, &place, from);
+            struct backend_commit_part *part =
+                problem ? &o->commit.parts[o->commit.parts_count++] : part_for(o, &place, hash);
             *part = (struct backend_commit_part){
-                .topic = name,
-                .partition = from->partition_index,
+                .topic = place.topic,
+                .id = place.id,
+                .partition = place.partition,
                 .status = problem,
                 .leader_epoch = from->committed_leader_epoch,
                 .offset = from->committed_offset,
@@ -163,7 +175,7 @@ static void commit_start(struct offset_commit *o, op_fn *done) {
 static int16_t check_error(const struct offset_commit *o) {
     if (o->check.group.len < 1 || o->check.group.len > BACKEND_GROUP_BYTES_MAX)
         return KERR_INVALID_GROUP_ID;
-    return kerr_of_group(o->check.call.outcome);
+    return kerr_of_group(o->job.refusal ? o->job.refusal : o->check.call.outcome);
 }
 
 static void offset_commit_on_checked(struct op *op) {
@@ -191,10 +203,10 @@ static void check_done(struct group_call *call) {
         groups_job_end(&o->job);
 }
 
-static int32_t check_part_at(const struct group_check *check, int32_t index, struct str *topic_out) {
+static struct group_commit_part check_part_at(const struct group_check *check, int32_t index) {
     const struct backend_commit *commit = &container_of(check, const struct offset_commit, check)->commit;
-    *topic_out = commit->parts[index].topic;
-    return commit->parts[index].partition;
+    const struct backend_commit_part *part = &commit->parts[index];
+    return (struct group_commit_part){part->topic, part->id, part->partition};
 }
 
 static void check_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
@@ -226,5 +238,10 @@ void offset_commit_handle(struct request *r) {
         .part_at = check_part_at,
     };
     o->is_in_cluster = coordination_is_cluster(r->kafka->settings.backend->coordination);
+    if (o->check.generation < 0)
+        o->job.locks = (struct job_locks){.groups = &o->check.group,
+                                          .count = 1,
+                                          .deadline_ms = r->arrived_ms + LOCK_WAIT_MS,
+                                          .elsewhere = GROUP_UNKNOWN_MEMBER};
     groups_submit(r->kafka->groups, &o->job, check_begin, r->loop, offset_commit_on_checked);
 }

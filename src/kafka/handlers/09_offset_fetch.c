@@ -1,5 +1,5 @@
 /*
- * OffsetFetch, v1-v9: the committed offsets from which a group continues.
+ * OffsetFetch, v1-v10: the committed offsets from which a group continues.
  *
  *   offset_fetch_handle -> offset_fetch_on_turn -> [v9 with members: the coordinator's loop checks_begin -> offset_fetch_on_checked]
  *                       -> offset_fetch_next -> backend_committed -> offset_fetch_on_read
@@ -9,11 +9,15 @@
  * - Earlier requests of the connection are answered first, so a client that commits and then fetches gets what it has committed.
  * - A partition without a committed offset gets -1 and no error (D12-12). An offset that could not be read must not look like that, because the consumer
  *   would start again. It is an error for the whole group: at the top from v2 on, on each partition in v1 (D12-13).
+ *   No error of a partition lets a consumer start with the others and ask again for this one.
+ * - Only tools ask for all offsets. There an offline partition has its own error, and the others have their offsets (D12-44).
  * - The empty group id has no offsets, and is no error: a consumer with that id asks before it reads (D12-12).
  * - Null topics (v2+) ask for all committed offsets of the group (D12-11).
  * - v9: a member of a consumer group that names itself must exist and have this epoch (D11-95). require_stable (v7+) has no effect (D12-14).
- * - v10 names topics by id, and is not served.
+ * - v10 names topics by id. The partitions of an unknown id get UNKNOWN_TOPIC_ID (D12-12).
  */
+#include <sys/param.h>
+
 #include "base/clock.h"
 #include "kafka/admin.h"
 #include "kafka/errors.h"
@@ -22,9 +26,11 @@
 #include "kafka/topic_name.h"
 
 #define FETCH_WAIT_MS       3000 /* D12-20 */
+#define ALL_GROUPS_WAIT_MS  15000
 #define SEVERAL_GROUPS_FROM 8
 #define TOP_CODE_FROM       2
 #define MEMBERS_FROM        9
+#define IDS_FROM            10
 
 struct offset_fetch {
     struct request *request;
@@ -35,7 +41,7 @@ struct offset_fetch {
     struct groups_job job;
     struct group_check *checks;         /* for each group; NULL: no group names a member */
     struct backend_committed committed; /* of the group at `at` */
-    int64_t deadline_ms;
+    int64_t asked_ms, deadline_ms;
 };
 
 static void offset_fetch_next(struct offset_fetch *f);
@@ -49,6 +55,11 @@ static void offset_fetch_answer(struct offset_fetch *f) {
         out = (struct offset_fetch_res){
             .topics = first->topics, .topics_count = first->topics_count, .error_code = first->error_code};
     offset_fetch_reply(f->request, &out);
+}
+
+/* Whether the status is an error of the partition alone, and not of its group. */
+static bool is_partition_error(enum status st) {
+    return st == ST_DENIED || st == ST_UNKNOWN_ID;
 }
 
 /* The partitions that a group asks for, with their parts; parts NULL: all with the same error. False: the request has been closed. */
@@ -65,15 +76,17 @@ static bool group_fill(struct offset_fetch *f, const struct backend_committed_pa
             request_array(f->request, struct offset_fetch_res_partition, asked->count);
         if (!to)
             return false;
-        out->topics[t] = (struct offset_fetch_res_topic){
-            .name = group->topics[t].name, .partitions = to, .partitions_count = asked->count};
+        out->topics[t] = (struct offset_fetch_res_topic){.name = group->topics[t].name,
+                                                         .topic_id = group->topics[t].topic_id,
+                                                         .partitions = to,
+                                                         .partitions_count = asked->count};
         for (int32_t i = 0; i < asked->count; i++, to++) {
             *to = (struct offset_fetch_res_partition){asked->items[i], -1, -1, STR(""), code};
             if (!parts)
                 continue;
             *to = (struct offset_fetch_res_partition){
                 asked->items[i], parts->offset, parts->leader_epoch, parts->metadata,
-                parts->status == ST_DENIED ? kerr_of_offsets(parts->status) : code};
+                is_partition_error(parts->status) ? kerr_of_offsets(parts->status) : code};
             parts++;
         }
     }
@@ -93,10 +106,12 @@ static bool list_fill(struct offset_fetch *f) {
     for (int32_t i = 0; i < c->parts_count; i++, to++) {
         const struct backend_committed_part *part = &c->parts[i];
         *to = (struct offset_fetch_res_partition){part->partition, part->offset, part->leader_epoch,
-                                                  part->metadata, KERR_NONE};
+                                                  part->metadata,
+                                                  part->status ? KERR_LEADER_NOT_AVAILABLE : KERR_NONE};
         if (!topic || !str_equal(topic->name, part->topic)) {
             topic = &out->topics[out->topics_count++];
-            *topic = (struct offset_fetch_res_topic){.name = part->topic, .partitions = to};
+            *topic =
+                (struct offset_fetch_res_topic){.name = part->topic, .topic_id = part->id, .partitions = to};
         }
         topic->partitions_count++;
     }
@@ -116,15 +131,26 @@ static void offset_fetch_on_read(struct op *op) {
     const struct backend_committed *c = &f->committed;
     enum status st = c->all ? c->status : ST_OK;
     for (int32_t i = 0; !c->all && !st && i < c->parts_count; i++)
-        if (c->parts[i].status != ST_NOT_FOUND && c->parts[i].status != ST_DENIED)
+        if (c->parts[i].status != ST_NOT_FOUND && !is_partition_error(c->parts[i].status))
             st = c->parts[i].status;
     bool is_open = st       ? group_refuse(f, kerr_of_offsets(st))
                    : c->all ? list_fill(f)
                             : group_fill(f, c->parts, KERR_NONE);
     if (!is_open)
         return;
+
+    /* Only a backend that makes no progress fails the later groups. */
+    if (!st)
+        f->deadline_ms = MIN(clock_ms() + FETCH_WAIT_MS, f->asked_ms + ALL_GROUPS_WAIT_MS);
     f->at++;
     offset_fetch_next(f);
+}
+
+/* The results that need no backend. A partition that cannot exist has no offset (D12-12). */
+static enum status part_problem(const struct backend_committed_part *part) {
+    if (part->topic.len < 0)
+        return uuid_is_zero(&part->id) ? ST_UNKNOWN_ID : ST_OK;
+    return topic_name_is_valid(part->topic) && part->partition >= 0 ? ST_OK : ST_NOT_FOUND;
 }
 
 static void offset_fetch_read(struct offset_fetch *f, const struct offset_fetch_req_group *group) {
@@ -142,17 +168,19 @@ static void offset_fetch_read(struct offset_fetch *f, const struct offset_fetch_
                                     .all = group->topics_count < 0,
                                     .parts = part,
                                     .parts_count = count,
+                                    .asked_ms = f->asked_ms,
                                     .deadline_ms = f->deadline_ms};
     for (int32_t t = 0; t < group->topics_count; t++)
         for (int32_t i = 0; i < group->topics[t].partition_indexes.count; i++, part++) {
-            *part = (struct backend_committed_part){.topic = group->topics[t].name,
+            *part = (struct backend_committed_part){.topic = r->version >= IDS_FROM ? STR_NULL
+                                                                                    : group->topics[t].name,
+                                                    .id = group->topics[t].topic_id,
                                                     .partition = group->topics[t].partition_indexes.items[i],
                                                     .leader_epoch = -1,
                                                     .offset = -1,
                                                     .metadata = STR("")};
-            /* A partition that cannot exist has no offset (D12-12). */
-            if (!request_has_stub(r) && (!topic_name_is_valid(part->topic) || part->partition < 0))
-                part->status = ST_NOT_FOUND;
+            if (!request_has_stub(r))
+                part->status = part_problem(part);
         }
     op_init(&c->op, r->loop, offset_fetch_on_read);
     backend_committed(r->kafka->settings.backend, c);
@@ -213,7 +241,8 @@ static void offset_fetch_on_turn(struct request *r) {
     bool has_members = false;
     for (int32_t i = 0; r->version >= MEMBERS_FROM && i < f->groups_count; i++)
         has_members |= f->groups[i].member_id.len > 0 || f->groups[i].member_epoch >= 0;
-    f->deadline_ms = clock_ms() + FETCH_WAIT_MS;
+    f->asked_ms = clock_ms();
+    f->deadline_ms = f->asked_ms + FETCH_WAIT_MS;
     if (!has_members)
         offset_fetch_next(f);
     else if ((f->checks = request_array(r, struct group_check, f->groups_count)))

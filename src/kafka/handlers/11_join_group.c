@@ -126,6 +126,7 @@ static void join_on_turn(struct request *r) {
         .can_skip_assignment = r->version >= CAN_SKIP_FROM,
     };
     group_answer_init(&j->answer, r, MEMBERS_BYTES_MAX);
+    j->job.locks = job_locks_of_join(&j->join.group, r->arrived_ms);
     j->job.waits = &j->join.call;
     r->parked = &j->job.op;
     groups_submit(r->kafka->groups, &j->job, join_begin, r->loop, join_on_back);

@@ -9,6 +9,7 @@
 #include <ctype.h>
 
 #include "base/utf8.h"
+#include "kafka/brokers.h"
 #include "kafka/features.h"
 #include "kafka/login_hint.h"
 #include "kafka/session.h"
@@ -64,7 +65,9 @@ static void note_library(struct request *r) {
     const struct api_versions_req *in = api_versions_in(r);
     struct session *s = r->session;
     s->is_librdkafka = is_librdkafka(r);
-    s->may_expect_logins = !r->listener->has_logins && s->is_librdkafka;
+
+    /* A gateway that is cut off names one coordinator after another, so clients drop unused connections. */
+    s->may_expect_logins = !r->listener->has_logins && s->is_librdkafka && !brokers_are_cut_off(r);
     if (s->may_expect_logins)
         login_hint_on_versions(s);
     utf8_copy(in->client_software_name, s->library, sizeof s->library);

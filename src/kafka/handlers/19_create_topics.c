@@ -176,7 +176,11 @@ static bool configs_fill(struct create_topics *c, int32_t i, struct config_entry
                          struct create_topics_res_topic *out) {
     struct request *r = c->outcomes.request;
     const struct backend_create_part *part = &c->create.parts[i];
-    const struct backend_topic made = {.settings = part->settings, .settings_count = part->settings_count};
+    const int32_t nodes_count = r->kafka->settings.replicas_max, factor = part->replicas_count;
+    const struct backend_topic made = {
+        .copies_count = (int8_t)(factor > 0 && factor < nodes_count ? factor : nodes_count),
+        .settings = part->settings,
+        .settings_count = part->settings_count};
     int32_t count = topic_configs_count();
     if (topic_configs_show(r->kafka, &r->arena, c->stored, &made, shown) != ST_OK) {
         request_close(r, status_text(ST_NO_MEMORY));

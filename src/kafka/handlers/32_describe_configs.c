@@ -178,7 +178,7 @@ static bool topic_is_plain(const struct backend_topic *topic, const struct backe
     for (int32_t i = 0; i < topic->defaults_count; i++)
         if (!str_equal(topic->defaults[i].value, setting_value(defaults, topic->defaults[i].key)))
             return false;
-    return topic->defaults_count == other->defaults_count;
+    return topic->defaults_count == other->defaults_count && topic->copies_count == other->copies_count;
 }
 
 /* Topics without settings of their own share one list, because a client that describes all topics asks for thousands. */

@@ -36,6 +36,8 @@ static void delete_begin(struct groups_job *job, struct coordinator *c, int64_t 
         out->error_code = request_refusal(d->request, out->group_id);
         if (!out->error_code)
             out->error_code = problem; /* otherwise the group's offsets could stay */
+        if (!out->error_code)
+            out->error_code = kerr_of_group(job->locks.outcomes[i]);
         if (out->error_code)
             continue;
         coordinator_delete(c, &deletion, now_ms);
@@ -85,6 +87,8 @@ void delete_groups_handle(struct request *r) {
     const struct strs *names = &delete_groups_in(r)->groups_names;
     const struct name_place *places = names_place_at(r, names->items, sizeof *names->items, 0, names->count);
     struct deleting_groups *d = request_array(r, struct deleting_groups, 1);
+    struct str *allowed = request_array(r, struct str, names->count);
+    enum group_outcome *outcomes = request_array(r, enum group_outcome, names->count);
     struct delete_groups_res_group *results = request_array(r, struct delete_groups_res_group, names->count);
     if (!results)
         return;
@@ -94,5 +98,13 @@ void delete_groups_handle(struct request *r) {
         if (places[i].first == i)
             results[d->out.results_count++] =
                 (struct delete_groups_res_group){.group_id = names->items[i], .error_message = STR_NULL};
+
+    for (int32_t i = 0; i < d->out.results_count; i++)
+        allowed[i] = request_refusal(r, results[i].group_id) ? STR("") : results[i].group_id;
+    d->job.locks = (struct job_locks){.groups = allowed,
+                                      .count = d->out.results_count,
+                                      .deadline_ms = r->arrived_ms + GROUP_BACKEND_WAIT_MS,
+                                      .elsewhere = GROUP_NON_EMPTY,
+                                      .outcomes = outcomes};
     committed_groups_find(r, names->items, names->count, &d->listed, delete_on_listed);
 }

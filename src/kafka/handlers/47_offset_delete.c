@@ -175,6 +175,8 @@ static void delete_begin(struct groups_job *job, struct coordinator *c, int64_t 
 static void delete_on_back(struct op *op) {
     struct offset_deleting *d = container_of(op, struct offset_deleting, job.op);
     struct request *r = d->request;
+    if (d->job.refusal)
+        d->out.error_code = kerr_of_group(d->job.refusal);
     if (d->out.error_code != KERR_NONE) {
         offset_delete_reply(r, &d->out);
     } else if (d->copies.no_memory) {
@@ -190,6 +192,10 @@ static void delete_on_back(struct op *op) {
 
 static void delete_on_listed(struct op *op) {
     struct offset_deleting *d = container_of(op, struct offset_deleting, listed.op);
+    d->job.locks = (struct job_locks){.groups = &offset_delete_in(d->request)->group_id,
+                                      .count = 1,
+                                      .deadline_ms = d->request->arrived_ms + GROUP_BACKEND_WAIT_MS,
+                                      .elsewhere = GROUP_NON_EMPTY};
     groups_submit(d->request->kafka->groups, &d->job, delete_begin, d->request->loop, delete_on_back);
 }
 

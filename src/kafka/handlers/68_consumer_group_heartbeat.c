@@ -270,6 +270,8 @@ static void heartbeat_on_turn(struct request *r) {
         .owned = owned,
         .owned_count = in->topic_partitions_count,
     };
+    if (in->member_epoch == 0)
+        b->job.locks = job_locks_of_join(&b->heartbeat.group, r->arrived_ms);
     group_answer_init(&b->answer, r, ANSWER_BYTES_MAX);
     if (pattern.len <= 0 || in->member_epoch < 0) {
         heartbeat_look_up(b);

@@ -73,12 +73,13 @@ static bool topic_add(struct describe_topic_partitions *d, struct str name, cons
     out->partitions_count = left < d->room ? left : d->room;
     out->partitions = request_array(r, struct describe_topic_partitions_res_partition, out->partitions_count);
     for (int32_t i = 0; out->partitions && i < out->partitions_count; i++) {
-        const struct int32s replicas = topic_leaders_replicas(&leaders, first + i);
+        const struct partition_brokers p = topic_leaders_partition(&leaders, first + i);
         out->partitions[i] = (struct describe_topic_partitions_res_partition){.partition_index = first + i,
-                                                                              .leader_id = replicas.items[0],
+                                                                              .leader_id = p.leader,
                                                                               .leader_epoch = leaders.epoch,
-                                                                              .replica_nodes = replicas,
-                                                                              .isr_nodes = replicas};
+                                                                              .replica_nodes = p.replicas,
+                                                                              .isr_nodes = p.in_sync,
+                                                                              .offline_replicas = p.offline};
     }
     d->room -= out->partitions_count;
     if (out->partitions_count < left)
@@ -131,6 +132,7 @@ void describe_topic_partitions_handle(struct request *r) {
         describe_refuse(r, KERR_INVALID_REQUEST);
         return;
     }
+    admin_allow_listing(r);
     struct describe_topic_partitions *d = request_array(r, struct describe_topic_partitions, 1);
     struct backend_topics_part *parts = request_array(r, struct backend_topics_part, in->topics_count);
     if (!parts)
@@ -144,8 +146,6 @@ void describe_topic_partitions_handle(struct request *r) {
                                         .parts = parts,
                                         .waits_unless = request_end_flag(r),
                                         .deadline_ms = r->arrived_ms + DESCRIBE_WAIT_MS};
-    if (d->topics.all)
-        admin_allow_listing(r);
     for (int32_t i = 0; i < in->topics_count; i++)
         parts[i].topic = in->topics[i].name;
     qsort(parts, (size_t)in->topics_count, sizeof *parts, compare_str);

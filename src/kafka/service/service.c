@@ -223,6 +223,9 @@ enum status kafka_new(const struct kafka_settings *settings, struct kafka **out,
             goto fail;
         }
     }
+    groups_use_locks(k->groups, settings->backend->locks,
+                     address_parse(settings->listeners[0].bind_address).host,
+                     listener_port(k->listeners[0].listener));
     k->settings.listeners = NULL; /* copied */
     *out = k;
     return ST_OK;

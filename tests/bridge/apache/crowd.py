@@ -13,6 +13,7 @@ import threading
 import time
 
 from tests.bridge.apache import nodes
+from tests.support.apache import version
 from tests.support.application import PROTOCOLS, flow, read_log
 from tests.support.deployment import deployment
 from tests.support.gateways import SLOTS, group_in
@@ -43,6 +44,11 @@ class Times:
         return ", ".join(f"{name.replace('_', ' ')} {value:.1f} s" for name, value in vars(self).items())
 
 
+def tolerated():
+    """With protocol 0.11, a failover can hide the first attempt of a retry."""
+    return AT_LEAST_ONCE if version().generation == "0.11" else ()
+
+
 def record(value):
     writer, number = value.decode().split()
     return Numbered(writer, int(number))
@@ -53,7 +59,7 @@ class Crowd:
 
     def __init__(self, gateways, java):
         self.addresses, self.java = gateways.bootstrap.split(","), java
-        self.ledger, self.closing = Ledger(*AT_LEAST_ONCE), threading.Event()
+        self.ledger, self.closing = Ledger(*tolerated()), threading.Event()
         self.writes, self.commits = [java.ack_times], [group.commit_times for group in java.groups.values()]
 
     def _spawn(self, lists, work, name, *arguments):
@@ -182,9 +188,9 @@ def trial(folder, producers):
 
         assert set(nodes.leaders(gateways.server).values()) == {LEADER}
         with gateways.connect(SURVIVOR) as conn:
-            assert (mktopic(conn, TOPIC, PARTITIONS), mktopic(conn, "java", 3)) == (0, 0)
+            assert (mktopic(conn, TOPIC, PARTITIONS, rf=-1), mktopic(conn, "java", 3, rf=-1)) == (0, 0)
 
-        java = Verifiable("java", gateways.bootstrap, folder, 3, 0.2, Ledger(REREAD, *AT_LEAST_ONCE))
+        java = Verifiable("java", gateways.bootstrap, folder, 3, 0.2, Ledger(REREAD, *tolerated()))
         stack.enter_context(java)
         for protocol in PROTOCOLS:
             java.join(gateways.group_of(VICTIM, protocol), protocol)

@@ -1,25 +1,20 @@
 """Questions to each node of Apache's server, without the gateway and without an SDK that would redirect."""
 
 import contextlib
-import struct
 import time
 
-from tests.support.server import ROOT_PASSWORD, ROOT_USER
-from tests.support.wire import Connection, Refusal, Silence, long_text, to_partition
+from tests.support.wire import Client, Refusal, Session, Silence, to_partition
 
-GET_CLUSTER_METADATA, LEADER = 12, 0
+SECONDS = 5  # for a reply
 PROBE = b"probe"  # no numbered record, and readers of the cluster log skip it
 
 
-def answers(server, question):
-    """{node: question(connection)} of the nodes that answer."""
+def answers(server, question, kind=Session):
+    """{node: question(connection)} of the nodes that answer. kind: Client for polls, which with protocol 0.12
+    only a partition's primary serves."""
     found = {}
     for node in server.running():
-        with (
-            contextlib.suppress(OSError, Refusal, Silence),
-            contextlib.closing(Connection(server.addresses[node], ca=server.ca)) as connection,
-        ):
-            connection.login(ROOT_USER, ROOT_PASSWORD)
+        with contextlib.suppress(OSError, Refusal, Silence), kind(server.addresses[node], SECONDS, server.ca) as connection:
             found[node] = question(connection)
     return found
 
@@ -28,16 +23,7 @@ def leaders(server):
     """{node: the node that it takes for the metadata leader, or None}"""
 
     def leader(connection):
-        body = connection.read(GET_CLUSTER_METADATA)
-        at = long_text(body, 0)[1] + 4  # after the cluster's name and the number of nodes
-        while at < len(body):
-            _name, at = long_text(body, at)
-            host, at = long_text(body, at)
-            port, role = struct.unpack_from("<H6xB", body, at)
-            if role == LEADER:
-                return server.addresses.index(f"{host}:{port}")
-            at += 10
-        return None
+        return next((server.addresses.index(one.address) for one in connection.nodes() if one.is_leader), None)
 
     return answers(server, leader)
 
@@ -50,7 +36,7 @@ def primaries(server, topic, partition, stream="kafka"):
 
 
 def read(connection, stream, topic, partition):
-    """{offset: payload} of one node's copy."""
+    """{offset: payload} of one node's copy, or with protocol 0.12 of the primary's."""
     found = {}
     while True:
         offset = max(found, default=-1) + 1
@@ -62,4 +48,4 @@ def read(connection, stream, topic, partition):
 
 def copies(server, topic, partitions):
     """For each node that answers: a list with {offset: payload} of each partition."""
-    return list(answers(server, lambda iggy: [read(iggy, "kafka", topic, one) for one in partitions]).values())
+    return list(answers(server, lambda iggy: [read(iggy, "kafka", topic, one) for one in partitions], Client).values())

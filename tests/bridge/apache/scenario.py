@@ -47,7 +47,7 @@ class Scenario:
         """Starts the clients, and lets them work for a while."""
         self.create(TOPIC)
         node = self.iggy.running()[0] if self.named in self.iggy.away else self.named
-        self.traffic = Traffic(self.gateway.bootstrap, self.iggy.addresses[node], self.folder)
+        self.traffic = Traffic(self.gateway.bootstrap, self.iggy.addresses[node:] + self.iggy.addresses[:node])
         self.stack.enter_context(checked_fetches(self.gateway.bootstrap, {TOPIC: len(PARTITIONS)}))
         self.flows(40)
         time.sleep(5)

@@ -6,11 +6,11 @@ import subprocess
 
 import pytest
 
-from tests.support.apache import Apache, system_prefix
+from tests.support.apache import Apache
 from tests.support.compose import LISTENER_SETTINGS, SERVICES, environment_of, settings_of
 from tests.support.deployment import deployment
 
-pytestmark = [pytest.mark.apache, pytest.mark.real_iggy]
+pytestmark = [pytest.mark.apache, pytest.mark.three_nodes]
 
 
 class ComposedNodes(Apache):
@@ -28,8 +28,7 @@ class ComposedNodes(Apache):
             }
             here |= {f"IGGY_CLUSTER_NODES_{other}_{name}": str(value) for name, value in values.items()}
         assert set(here) < set(variables)
-        prefix = system_prefix().upper().replace(".", "_")
-        here[f"IGGY_{prefix}SHARDING_CPU_ALLOCATION"] = "1"  # other tests need the cores, too
+        here["IGGY_SHARDING_CPU_ALLOCATION"] = "1"  # other tests need the cores, too
 
         (self.folder / service).mkdir()
         command = [self.program, re.search(r"command: \[(\S+)\]", SERVICES[service])[1]]

@@ -17,7 +17,7 @@ from tests.support.kwire import mktopic
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.apache, pytest.mark.protocol_0_11]
+pytestmark = pytest.mark.apache
 
 RECORDS, PARTITIONS = 100_000, 3
 SECONDS = 300

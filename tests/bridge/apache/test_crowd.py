@@ -6,7 +6,7 @@ import pytest
 
 from tests.bridge.apache.crowd import trial
 
-pytestmark = [pytest.mark.apache, pytest.mark.alone, pytest.mark.protocol_0_11]
+pytestmark = [pytest.mark.apache, pytest.mark.alone, pytest.mark.three_nodes]
 
 
 @pytest.mark.parametrize("producers", [3, 1000])

@@ -11,7 +11,7 @@ from tests.support.kwire import batch, list_offset, mktopic, perr, produce
 from tests.support.ledger import Ledger
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.apache, pytest.mark.protocol_0_11]
+pytestmark = [pytest.mark.apache, pytest.mark.three_nodes]
 
 ELECTION_IS_OVER = re.compile(r'plane="metadata".* view=[1-9].* status="normal"')
 
@@ -43,7 +43,7 @@ def test_after_a_failover_another_gateway_knows_the_end_of_a_new_topic(tmp_path)
         gateways.settle()
 
         with gateways.connect(1) as writer, gateways.connect(2) as asker:
-            assert mktopic(writer, "new") == 0
+            assert mktopic(writer, "new", rf=-1) == 0
             for number in range(20):
                 data = batch([(None, b"%d" % number)])
                 offset = served(lambda data=data: perr(produce(writer, [("new", 0, data)])))["base"]

@@ -17,7 +17,7 @@ from tests.bridge.apache.traffic import TOPIC, say
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.apache, pytest.mark.protocol_0_11]
+pytestmark = pytest.mark.apache
 
 LOGIN = {
     "security.protocol": "SASL_PLAINTEXT",
@@ -59,6 +59,7 @@ def test_gateway_kill(tmp_path):
 # ---- three nodes, of which one is killed ----
 
 
+@pytest.mark.three_nodes
 def test_calm(tmp_path):
     with scenario(tmp_path, named=1) as run:
         run.load()
@@ -73,16 +74,19 @@ def kill_leader(run):
     sleep(10)
 
 
+@pytest.mark.three_nodes
 def test_kill_leader(tmp_path):
     with scenario(tmp_path, named=1) as run:
         kill_leader(run)
 
 
+@pytest.mark.three_nodes
 def test_kill_named_leader(tmp_path):
     with scenario(tmp_path) as run:
         kill_leader(run)
 
 
+@pytest.mark.three_nodes
 def test_kill_leader_gateway_silent(tmp_path):
     """A control: an election without the gateway's logins."""
     with scenario(tmp_path, named=1) as run:
@@ -94,6 +98,7 @@ def test_kill_leader_gateway_silent(tmp_path):
         run.flows()
 
 
+@pytest.mark.three_nodes
 def test_kill_follower(tmp_path):
     with scenario(tmp_path) as run:
         run.load()
@@ -104,6 +109,7 @@ def test_kill_follower(tmp_path):
         sleep(10)
 
 
+@pytest.mark.three_nodes
 def test_kill_named_follower(tmp_path):
     with scenario(tmp_path, named=2) as run:
         run.load()
@@ -115,6 +121,7 @@ def test_kill_named_follower(tmp_path):
         sleep(10)
 
 
+@pytest.mark.three_nodes
 def test_login_while_named_down(tmp_path):
     with scenario(tmp_path, named=2) as run:
         with_logins = run.add_gateway("with-logins", SASL_ENABLED="true")
@@ -126,6 +133,7 @@ def test_login_while_named_down(tmp_path):
         assert with_logins.stop() == 0
 
 
+@pytest.mark.three_nodes
 def test_start_while_named_down(tmp_path):
     """The first node in the list of IGGY_ADDR is down."""
     with scenario(tmp_path, named=2) as run:
@@ -139,6 +147,7 @@ def test_start_while_named_down(tmp_path):
 # ---- nodes that hang: their connections stay open ----
 
 
+@pytest.mark.three_nodes
 def test_pause_leader(tmp_path):
     with scenario(tmp_path, named=1) as run:
         run.load()
@@ -148,6 +157,7 @@ def test_pause_leader(tmp_path):
         sleep(10)
 
 
+@pytest.mark.three_nodes
 def test_pause_named_leader(tmp_path):
     with scenario(tmp_path) as run:
         run.load()
@@ -165,6 +175,7 @@ def depose_leader(run):
     run.flows()
 
 
+@pytest.mark.three_nodes
 def test_pause_leader_briefly(tmp_path):
     with scenario(tmp_path) as run:
         run.load()
@@ -194,6 +205,7 @@ def reads_follow_writes(run, topic):
             assert not reader.poll(1500), "the reader was reset"
 
 
+@pytest.mark.three_nodes
 def test_reads_after_failover(tmp_path):
     """The deposed leader keeps running, and answers reads late and without an error."""
     with scenario(tmp_path) as run:
@@ -205,6 +217,7 @@ def test_reads_after_failover(tmp_path):
         reads_follow_writes(run, "reread")
 
 
+@pytest.mark.three_nodes
 def test_pause_follower(tmp_path):
     with scenario(tmp_path) as run:
         run.load()
@@ -215,6 +228,7 @@ def test_pause_follower(tmp_path):
         sleep(10)
 
 
+@pytest.mark.three_nodes
 def test_pause_named_follower(tmp_path):
     with scenario(tmp_path, named=2) as run:
         run.load()
@@ -226,6 +240,7 @@ def test_pause_named_follower(tmp_path):
         sleep(10)
 
 
+@pytest.mark.three_nodes
 def test_no_quorum(tmp_path):
     with scenario(tmp_path) as run:
         run.load()
@@ -256,16 +271,19 @@ def restart_each(run, seconds_down):
         sleep(10)
 
 
+@pytest.mark.three_nodes
 def test_rolling(tmp_path):
     with scenario(tmp_path) as run:
         restart_each(run, seconds_down=8)
 
 
+@pytest.mark.three_nodes
 def test_rolling_fast(tmp_path):
     with scenario(tmp_path) as run:
         restart_each(run, seconds_down=0)
 
 
+@pytest.mark.three_nodes
 def test_topic_after_failover(tmp_path):
     """The primary of a new partition is not the metadata leader."""
     with scenario(tmp_path) as run:
@@ -276,6 +294,7 @@ def test_topic_after_failover(tmp_path):
         run.load()
 
 
+@pytest.mark.three_nodes
 def test_new_gateway_after_failover(tmp_path):
     """As above, and the gateway starts again, so no earlier write has shown it the primaries."""
     with scenario(tmp_path) as run:

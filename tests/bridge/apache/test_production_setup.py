@@ -26,7 +26,7 @@ def without_prompt(command):
     return command.replace("--login iggy", f"--login iggy --login-password-file <(echo {ROOT_PASSWORD})")
 
 
-@pytest.mark.parametrize("link", ["plain", pytest.param("tls", marks=pytest.mark.real_iggy)])
+@pytest.mark.parametrize("link", ["plain", "tls"])
 def test_restricted_users_are_enough_for_the_production_setup(link, reader, tmp_path_factory):
     folder = tmp_path_factory.mktemp("iggy")
     with Apache(folder, tls=Authority(folder, "iggy") if link == "tls" else None) as iggy:

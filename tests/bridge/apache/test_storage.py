@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Consumer
 
-from tests.support.apache import APACHE_NODES, version
+from tests.support.apache import APACHE_NODES, SEGMENTS, version
 from tests.support.application import RETRIED
 from tests.support.asks import EARLIEST, LATEST, cluster_id, commit, commits, offset_at, setting, try_commit, write
 from tests.support.deployment import deployment
@@ -113,7 +113,7 @@ def group_starts_again(bridge, topic, first_offsets=(0,)):
 @pytest.mark.protocol_0_11
 def test_a_group_starts_again_after_a_purge(bridge):
     conn = connect(bridge)
-    assert mktopic(conn, "purged") == 0
+    assert mktopic(conn, "purged", rf=-1) == 0
     write(conn, "purged", numbered("old", 500))
     commit(conn, "purged", "purged", 500)
 
@@ -163,7 +163,7 @@ def test_a_topic_can_have_as_many_copies_as_there_are_nodes(bridge):
 
 def fill(conn, topic, settings, count=24):
     """A new topic with records of 256 KiB, four in a segment."""
-    assert mktopic(conn, topic, 1, SMALL_SEGMENTS | settings) == 0
+    assert mktopic(conn, topic, 1, SMALL_SEGMENTS | settings, rf=-1) == 0
     for _ in range(count):
         write(conn, topic, [bytes(MIB // 4)])
 
@@ -200,10 +200,9 @@ def test_records_expire_in_segments_of_the_size_that_the_client_chose(bridge):
     assert fetch_deleted(conn, "expiring", 10) == (OFFSET_OUT_OF_RANGE, [])
 
 
-@pytest.mark.protocol_0_11
 def test_the_expiry_that_apaches_gateway_stores_for_retention_0_reads_back(bridge):
     conn = connect(bridge)
-    assert mktopic(conn, "creates-the-stream") == 0
+    assert mktopic(conn, "creates-the-stream", rf=-1) == 0
     microsecond = tlv([((2, b"message_expiry"), (12, struct.pack("<Q", 1)))])
     with contextlib.closing(Root(bridge.server.iggy_address).client) as iggy:
         iggy.call(132, ident("kafka") + struct.pack("<I", 1) + iggy_name("brief") + microsecond)  # create_topic
@@ -233,7 +232,7 @@ def test_more_partitions_delete_no_record(bridge):
 @pytest.mark.parametrize("ahead_ms", [2000, 3_600_000, 0, -2000, -3_600_000])
 def test_a_search_by_time_uses_the_producer_s_clock(bridge, ahead_ms):
     conn, topic, times = connect(bridge), f"clock{ahead_ms}", []
-    assert mktopic(conn, topic) == 0
+    assert mktopic(conn, topic, rf=-1) == 0
     for _ in range(30):
         times.append(time.time_ns() // 1_000_000 + ahead_ms)
         write(conn, topic, [b"v"], ts=times[-1])
@@ -246,11 +245,10 @@ def test_a_search_by_time_uses_the_producer_s_clock(bridge, ahead_ms):
 # ---- the topic with the commits ----
 
 
-@pytest.mark.protocol_0_11
 def test_clients_can_neither_write_nor_delete_the_topic_of_commits(bridge):
-    conn, name = connect(bridge), "__kafka_offsets"
-    assert mktopic(conn, "read") == 0
-    commit(conn, "readers", "read", 0)
+    conn, name, group = connect(bridge), "__kafka_offsets", "readers".ljust(250, "-")  # too long for Iggy's own offsets
+    assert mktopic(conn, "read", rf=-1) == 0
+    commit(conn, group, "read", 0)
 
     (topic,) = conn.rq("Metadata", 12, {"topics": [{"name": name}]})["topics"]
     assert (topic["err"], topic["internal"]) == (0, True)
@@ -259,13 +257,14 @@ def test_clients_can_neither_write_nor_delete_the_topic_of_commits(bridge):
 
     assert bridge.gateway.stop() == 0
     bridge.gateway.start()
-    assert commits(connect(bridge), "readers") == {("read", 0): 0}
+    assert commits(connect(bridge), group) == {("read", 0): 0}
 
 
 # ---- a copy in the wrong order ----
 
 
 @pytest.mark.protocol_0_11
+@pytest.mark.three_nodes
 def test_records_that_one_node_has_in_the_wrong_order_come_from_another(tmp_path):
     """A node that catches up can leave such a file. Here each node has two other batches swapped."""
     values = [b"ordered %02d" % number for number in range(20)]
@@ -295,7 +294,6 @@ def test_records_that_one_node_has_in_the_wrong_order_come_from_another(tmp_path
 # ---- a corrupt batch ----
 
 
-@pytest.mark.real_iggy
 def test_a_flipped_bit_stops_reads_and_searches_with_a_warning(deploy):
     bridge = deploy("apache", **SETTINGS)
     conn, first_ms = connect(bridge), int(time.time() * 1000)
@@ -310,7 +308,7 @@ def test_a_flipped_bit_stops_reads_and_searches_with_a_warning(deploy):
     conn = connect(bridge.gateway.start())
     wait_until(lambda: list_offset(conn, "flipped", 0, first_ms + 8)["off"] == 8, "the loaded partition", SECONDS)
 
-    (segment,) = (one for one in bridge.server.folder.glob("data-0/**/*.log") if b"flipped 5" in one.read_bytes())
+    (segment,) = (one for one in bridge.server.folder.glob(f"data-0/{SEGMENTS}") if b"flipped 5" in one.read_bytes())
     with segment.open("r+b") as file:
         file.seek(file.read().index(b"flipped 5"))
         file.write(b"F")

@@ -11,11 +11,10 @@ from tests.support.gateways import Gateways
 from tests.support.harness.inconclusive import Inconclusive
 from tests.support.kwire import mktopic
 from tests.support.ledger import Ledger, Numbered
-from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import TimedOut, wait_until
-from tests.support.wire import Connection, Refusal, Silence, to_partition
+from tests.support.wire import Refusal, Session, Silence, to_partition
 
-pytestmark = [pytest.mark.apache, pytest.mark.root, pytest.mark.needs("iggy_python"), pytest.mark.protocol_0_11]
+pytestmark = [pytest.mark.apache, pytest.mark.root, pytest.mark.three_nodes]
 
 ELECTION_SECONDS = 15  # asking for its end needs a login, which in an election can block all logins
 
@@ -30,7 +29,7 @@ def gateways(network, authority, tmp_path):
     settings = {"network": network, "iggy_tls": authority, "TOPIC_DURABILITY": "persisted"}
     with Gateways("apache-cluster", 1, str(tmp_path), **settings) as gateways:
         with gateways.connect(1) as conn:
-            assert mktopic(conn, "t", 2) == 0
+            assert mktopic(conn, "t", 2, rf=-1) == 0
         gateways.stop(1)
 
         wait_until(lambda: nodes.answers(gateways.server, lambda iggy: send(iggy, "kafka", "t", 0, b"0")), "a write")
@@ -50,7 +49,7 @@ def judge(gateways, standing, acknowledged=1, **more):
 
 
 def block(server, stream, topic, partition):
-    """The primary gets a write while both followers restart. That mostly blocks the partition (README.md)."""
+    """The primary gets a write while both followers restart. On Iggy 0.9 that can block the partition (README.md)."""
 
     def primaries():
         return nodes.primaries(server, topic, partition, stream)
@@ -58,8 +57,7 @@ def block(server, stream, topic, partition):
     primary = wait_until(primaries, "a primary", pause=2)[0]
     for _ in range(5):
         followers = set(server.nodes) - {primary}
-        with contextlib.closing(Connection(server.addresses[primary], ca=server.ca)) as iggy:
-            iggy.login(ROOT_USER, ROOT_PASSWORD)
+        with Session(server.addresses[primary], 5, server.ca) as iggy:
             server.stop(*followers)
             with pytest.raises((Silence, Refusal)):
                 send(iggy, stream, topic, partition, nodes.PROBE)
@@ -82,7 +80,7 @@ def test_the_failure_is_ours_if_iggy_takes_writes_at_any_primary(gateways):
     server.start(0)
     gateways.restart(1)
     with gateways.connect(1) as conn:
-        assert mktopic(conn, "new", 1) == 0
+        assert mktopic(conn, "new", 1, rf=-1) == 0
 
     with contextlib.closing(verdict.Probe(server)) as probe:
         assert not probe.errors("kafka", "t", 0) and probe.client, "the SDK itself has not written"
@@ -95,6 +93,7 @@ def test_a_missing_topic_is_no_fault_of_iggy(gateways):
     assert judge(gateways, [("deleted", 0)]).startswith("AssertionError: no node has")
 
 
+@pytest.mark.protocol_0_11
 def test_a_blocked_partition_is_inconclusive_only_if_it_stands_and_nothing_is_lost(gateways, monkeypatch):
     monkeypatch.setattr(verdict, "CLUSTER_LOG", [])  # the restarts can block that too (README.md)
     block(gateways.server, "kafka", "t", 0)
@@ -104,6 +103,7 @@ def test_a_blocked_partition_is_inconclusive_only_if_it_stands_and_nothing_is_lo
     assert "t: lost (1)" in judge(gateways, [("t", 0)], acknowledged=2)
 
 
+@pytest.mark.protocol_0_11
 def test_a_blocked_cluster_log_is_inconclusive_unless_a_commit_is_lost(gateways):
     block(gateways.server, *verdict.CLUSTER_LOG[0])
 

@@ -1,5 +1,5 @@
 """./test --apache asks the server for its version, and names the tests that it leaves out. These tests need no
-server of Apache's: a copy of the harness runs sample tests on the stand-in."""
+server of Apache's: a copy of the harness runs sample tests, and is given the version."""
 
 import os
 import re
@@ -14,33 +14,19 @@ from tests import ROOT, TESTS
 from tests.support import apache, builds, peers
 from tests.support.deployment import deployment
 
-pytestmark = pytest.mark.needs("standin")
-
-COPIED = (
-    "test",
-    "tests/__init__.py",
-    "tests/pytest",
-    "tests/pytest.ini",
-    "tests/python",
-    "tests/peers/env.sh",
-    "tests/bridge/apache/standin-server",
-    "tests/bridge/apache/standin_server.py",
-)
+COPIED = ("test", "tests/__init__.py", "tests/pytest", "tests/pytest.ini", "tests/python", "tests/peers/env.sh")
 STUBS = ("tools/build", "tools/setup", "tests/peers/setup.sh")
-OLD_SERVER = {apache.VERSION_VARIABLE: '["0.11.0", "0.9.0"]', "IGGY_SERVER": "/bin/false"}
+IGGY_0_9, IGGY_0_10 = '["0.11.0", "0.9.0"]', '["0.12.2", "0.10.0"]'
 
 SAMPLES = """
 from pytest import mark
-from tests.support import sdk, wire
 pytestmark = [mark.apache, mark.alone]
 
 @mark.protocol_0_11("old")
-@mark.real_iggy("real")
-@mark.parametrize("case", ["any", "old", "real"])
+@mark.protocol_0_12("new")
+@mark.three_nodes("three")
+@mark.parametrize("case", ["any", "old", "new", "three", "apache-cluster"])
 def test_marked(case): pass
-
-def test_wrong_wire(): wire.Connection("no address")
-def test_wrong_sdk(): sdk.Client("python-0.11", "no address")
 """
 
 Run = Callable[..., subprocess.CompletedProcess[str]]
@@ -48,7 +34,7 @@ Run = Callable[..., subprocess.CompletedProcess[str]]
 
 @pytest.fixture
 def run(tmp_path: Path) -> Run:
-    """run(*arguments, **variables) calls ./test --apache."""
+    """run(version, *arguments) calls ./test --apache."""
     program = f"build/release/{builds.PROGRAM}"
     for name in (*COPIED, *STUBS, program):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
@@ -63,10 +49,9 @@ def run(tmp_path: Path) -> Run:
     (tmp_path / program).symlink_to(builds.binary())
     (tmp_path / "tests/test_sample.py").write_text(SAMPLES)
 
-    def one(*arguments: str, **more: str) -> subprocess.CompletedProcess[str]:
-        server = tmp_path / apache.STANDIN.relative_to(ROOT)
+    def one(version: str, *arguments: str) -> subprocess.CompletedProcess[str]:
         variables = {"PATH": os.environ["PATH"], "PEERS_HOME": peers.HOME, "TMPDIR": str(tmp_path)}
-        variables |= {"IGGY_SERVER": str(server), **more}
+        variables |= {"IGGY_SERVER": "/bin/false", apache.VERSION_VARIABLE: version}
 
         command = [tmp_path / "test", "--apache", *arguments]
         done = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
@@ -77,37 +62,31 @@ def run(tmp_path: Path) -> Run:
 
 
 def passed_cases(output: str) -> list[str]:
-    return re.findall(r"test_marked\[(\w+)\] PASSED", output)
+    return re.findall(r"test_marked\[([\w-]+)\] PASSED", output)
 
 
-def test_the_reply_to_a_login_names_protocol_and_release() -> None:
-    with deployment("embedded", iggy=True, IGGY_LISTEN_VERSIONS="0.11") as server:
+@pytest.mark.parametrize("generation", ["0.11", "0.12"])
+def test_the_reply_to_a_login_names_protocol_and_release(generation: str) -> None:
+    with deployment("embedded", iggy=True, IGGY_LISTEN_VERSIONS=generation) as server:
         found = apache.ask_version(server.iggy_address)
 
-    assert (found.protocol, found.generation) == ("0.11.0", "0.11")
+    assert found.generation == generation and found.protocol.startswith(f"{generation}.")
     assert re.match(r"\d+\.\d+\.\d+", found.release)
 
 
-def test_the_last_lines_name_a_newer_protocol_and_the_tests_that_did_not_run(run: Run) -> None:
-    done = run("marked")
-    assert (done.returncode, passed_cases(done.stdout)) == (0, ["any"])
+def test_the_last_lines_name_the_server_and_the_tests_that_did_not_run(run: Run) -> None:
+    done = run(IGGY_0_10, "--one-node")
+    assert (done.returncode, passed_cases(done.stdout)) == (0, ["any", "new"])
     assert done.stdout.splitlines()[-6:-1] == [
-        "NOT RUN, because they need an Iggy client or the rules of protocol 0.11, and the server has 0.12.2:",
+        "NOT RUN, because they are about protocol 0.11, and the server has 0.12.2:",
         "  1 of tests/test_sample.py",
-        "NOT RUN, because the stand-in lacks the separate nodes, storage, TLS and variables of Apache's server:",
-        "  1 of tests/test_sample.py",
-        "IGGY_SERVER is the stand-in with protocol 0.12.2",
+        "NOT RUN, because they need three nodes, and --one-node was given:",
+        "  2 of tests/test_sample.py",
+        "IGGY_SERVER is Iggy 0.10.0 with protocol 0.12.2",
     ]
 
 
-def test_protocol_0_11_runs_all_tests_and_fails_those_that_lack_the_marker(run: Run) -> None:
-    done = run(**OLD_SERVER)
-    assert (done.returncode, passed_cases(done.stdout)) == (1, ["any", "old", "real"])
-    assert len(re.findall(r"(?m)^E .* needs the marker protocol_0_11$", done.stdout)) == 2
-    assert "NOT RUN" not in done.stdout
-
-
-def test_an_option_selects_the_same_part_with_protocol_0_11(run: Run) -> None:
-    done = run("--any-version", "marked", **OLD_SERVER)
-    assert (done.returncode, passed_cases(done.stdout)) == (0, ["any", "real"])
-    assert "--any-version was given:\n  1 of tests/test_sample.py\nIGGY_SERVER is Iggy 0.9.0 with" in done.stdout
+def test_iggy_0_9_runs_all_tests_but_those_about_protocol_0_12(run: Run) -> None:
+    done = run(IGGY_0_9)
+    assert (done.returncode, passed_cases(done.stdout)) == (0, ["any", "old", "three", "apache-cluster"])
+    assert "they are about protocol 0.12, and the server has 0.11.0:\n  1 of tests/test_sample.py" in done.stdout

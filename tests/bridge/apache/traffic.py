@@ -1,33 +1,32 @@
 """The clients of a fault scenario, which report to a ledger.
 
 An idempotent producer writes numbered records, a consumer group reads and commits them, and a third client
-asks for commits and ends. Iggy's SDK writes to the same partitions, as a control.
+asks for commits and ends. An Iggy client writes to the same partitions, as a control.
 """
 
 import contextlib
 import itertools
 import logging
-import subprocess
 import threading
 import time
-from pathlib import Path
 
 from confluent_kafka import OFFSET_END, Consumer, KafkaException, Producer, TopicPartition
 
+from tests.support import apache, wire
 from tests.support.ledger import AT_LEAST_ONCE, GAP, MOVED, REPLACED, REREAD, RESET, Ledger, Numbered
-from tests.support.peers import installed
-from tests.support.sdk import SDKS
-from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import TimedOut, wait_until
 
 TOPIC, PARTITIONS = "numbered", range(3)
 QUIET = {"log_level": 0}
-SLACK = 10  # seconds that the gateway's clients may pause longer than the SDK
+SLACK = 10  # seconds that the gateway's clients may pause longer than the control
 STEPS = [*itertools.product(("produce", "consume"), PARTITIONS), ("commit", 0)]
 
 # These are only shown. Protocol 0.11 cannot prevent duplicates, and the copies of Iggy 0.9 can differ in the
-# offsets of a record (README.md). A reset fails a scenario through librdkafka's log.
-TOLERATED = (*AT_LEAST_ONCE, MOVED, REPLACED, GAP, REREAD, RESET, "client error", "nodes differ")
+# offsets of a record (README.md). There, a reset fails a scenario through librdkafka's log.
+TOLERATED = {
+    "0.11": (*AT_LEAST_ONCE, MOVED, REPLACED, GAP, REREAD, RESET, "client error", "nodes differ"),
+    "0.12": (REREAD, "client error"),
+}
 GROUP = "g"
 
 
@@ -37,7 +36,7 @@ def say(*words):
 
 
 def record(value):
-    """The values of the SDK and of probes are not the producer's."""
+    """The values of the control and of probes are not the producer's."""
     return Numbered("k", int(value[1:])) if value[:1] == b"k" else value
 
 
@@ -54,22 +53,18 @@ class Resets(logging.Handler):
 
 
 class Traffic:
-    def __init__(self, bootstrap, iggy_address, folder):
+    def __init__(self, bootstrap, iggy_addresses):
         self.client = {"bootstrap.servers": bootstrap}
         self.member = self.client | {"group.id": GROUP, "enable.auto.commit": False}
         self.began, self.ended, self.reading = time.monotonic(), None, True
-        self.ledger = Ledger(*TOLERATED)
+        self.ledger = Ledger(*TOLERATED[apache.version().generation])
         self.ledger.add_reader(GROUP)
         self.times = {step: [self.began] for step in STEPS}  # when each step succeeded
 
-        self.has_control_ended = False
-        self.control_log = folder / "sdk.log"
-        command = [SDKS["python-0.11"][0], Path(__file__).with_name("control.py"), iggy_address]
-        command += [ROOT_USER, ROOT_PASSWORD, TOPIC, str(len(PARTITIONS))]
-        with self.control_log.open("wb") as log:
-            self.control = subprocess.Popen(installed(command), stdout=log, stderr=log)
+        self.iggy_addresses = iggy_addresses
+        self.control = {}  # the time of each acknowledgement, by its payload
 
-        works = self._produce, self._consume, self._watch
+        works = self._produce, self._control, self._consume, self._watch
         self.threads = [threading.Thread(target=work, daemon=True) for work in works]
         for thread in self.threads:
             thread.start()
@@ -96,6 +91,19 @@ class Traffic:
             producer.poll(0)
         if left := producer.flush(5):
             self._note("not delivered", f"{left} records have no answer")
+
+    def _control(self):
+        """Its pauses show how long Iggy itself took no write. After a failure it logs in at the next node."""
+        addresses, numbers = itertools.cycle(self.iggy_addresses), itertools.count()
+        while not self.ended:
+            with contextlib.suppress(OSError, wire.Refusal, wire.Silence), wire.Client(next(addresses), 5) as iggy:
+                while not self.ended:
+                    number = next(numbers)
+                    payload, to = b"s%d" % number, wire.to_partition(number % len(PARTITIONS))
+                    iggy.send_messages("kafka", TOPIC, to, [(number + 1, time.time_ns() // 1000, payload, b"")])
+                    self.control[payload] = time.monotonic()
+                    time.sleep(0.3)
+            time.sleep(1)
 
     def _consume(self):
         logger = logging.getLogger(f"consumer-{self.began}")
@@ -160,11 +168,9 @@ class Traffic:
 
     def stop(self):
         """Ends the writers, lets the consumer catch up, and ends it."""
-        self.has_control_ended = self.control.poll() is not None
         self.ended = time.monotonic()
-        self.control.kill()
-        self.control.wait()
-        self.threads[0].join()
+        for writer in self.threads[:2]:
+            writer.join()
 
         with contextlib.suppress(TimedOut):
             wait_until(lambda: not self.ledger.unread(GROUP), seconds=15, pause=0.2)
@@ -183,24 +189,22 @@ class Traffic:
             self.ledger.fault("nodes differ", "")
 
         lost = set(control_acked).difference(*(log.values() for log in longest))
-        say(f"{self.ledger}; SDK: {len(control_acked)} records, lost: {len(lost)}")
+        say(f"{self.ledger}; control: {len(control_acked)} records, lost: {len(lost)}")
 
     def complaints(self, copies):
         """After stop(). copies: what each node holds (nodes.py)."""
-        lines = map(bytes.split, self.control_log.read_bytes().splitlines())
-        control = {words[2]: float(words[1]) for words in lines if len(words) == 3 and words[0] == b"ack"}
-        control_pause = self._longest_pause(control.values())
+        control_pause = self._longest_pause(self.control.values())
         pauses = {}
         for (kind, _), times in self.times.items():
             pauses[kind] = max(pauses.get(kind, 0), self._longest_pause(times))
-        say("longest pause in s:", pauses, "SDK:", control_pause)
+        say("longest pause in s:", pauses, "control:", control_pause)
         if not copies:
             return ["no node can be read"]
 
-        self._check_copies(copies, control)
+        self._check_copies(copies, self.control)
         found = self.ledger.verdict()
-        if self.has_control_ended or not control:
-            found.append("the SDK did not run, so there is no control")
+        if not self.control:
+            found.append("the control has written nothing")
         if max(pauses.values()) > control_pause + SLACK:
-            found.append(f"the clients paused for {pauses} s, the SDK for {control_pause} s")
+            found.append(f"the clients paused for {pauses} s, the control for {control_pause} s")
         return found

@@ -4,7 +4,7 @@ import contextlib
 import queue
 
 from tests.bridge.apache import nodes
-from tests.support import sdk
+from tests.support import sdk, wire
 from tests.support.gateways import SLOTS
 from tests.support.harness.inconclusive import Inconclusive
 from tests.support.ledger import Numbered
@@ -23,7 +23,7 @@ class Probe:
 
     def _send(self, node, stream, topic, partition):
         if not self.client:
-            self.client = sdk.Client("python-0.11", self.server.addresses[node], ca=self.server.ca)
+            self.client = sdk.Client(sdk.sdk_for("apache"), self.server.addresses[node], ca=self.server.ca)
             self.client.login(user=ROOT_USER, password=ROOT_PASSWORD)
         self.client.send(stream=stream, topic=topic, to={"partition": partition}, messages=[sdk.message(nodes.PROBE)])
 
@@ -60,7 +60,7 @@ def stored(server, partitions):
     copies = {}
 
     def all_answer():
-        copies.update(nodes.answers(server, lambda iggy: {one: nodes.read(iggy, *one) for one in partitions}))
+        copies.update(nodes.answers(server, lambda iggy: {one: nodes.read(iggy, *one) for one in partitions}, wire.Client))
         return len(copies) == len(server.nodes)
 
     try:
@@ -90,16 +90,15 @@ def check_records(server, applications):
         assert not one.verdict(), one.verdict()
 
 
-def judge(stall, gateways, applications, standing, missing_commits=tuple):
-    """Kills the gateways, and raises Inconclusive or AssertionError. All faults must have healed.
+def judge(stall, gateways, applications, standing, missing_commits=tuple, heal=tuple):
+    """Kills the gateways, and raises Inconclusive or AssertionError.
 
     stall            the exception of the wait that has failed
     standing         (stream, topic, number) of the partitions without progress; the cluster log is always tried
     missing_commits  returns the acknowledged commits that it has not yet found in the cluster log
+    heal             ends the faults that still last, after Iggy has been tried with them
     """
     server = gateways.server
-    assert not server.away, f"the nodes {server.away} are still away: {stall}"
-
     for node, one in gateways.nodes.items():
         if one.process:
             gateways.kill(node)
@@ -107,12 +106,14 @@ def judge(stall, gateways, applications, standing, missing_commits=tuple):
     blocked = first_blocked(server, [*CLUSTER_LOG, *sorted(set(standing))])
     print("the first partition that Iggy blocks:", blocked, flush=True)
 
+    heal()
+    assert not server.away, f"the nodes {server.away} are still away: {stall}"
     check_records(server, applications)
     wait_until(lambda: not missing_commits(), lambda: f"lost commits: {missing_commits()}", READ_SECONDS, pause=2)
     if not blocked:
         raise AssertionError(f"the failure is ours: Iggy takes writes to the cluster log and {standing}; {stall}")
 
     partition, errors = blocked
-    exists = nodes.answers(server, lambda iggy: iggy.poll(*partition, count=1))
+    exists = nodes.answers(server, lambda iggy: iggy.poll(*partition, count=1), wire.Client)
     assert exists, f"no node has {partition}, so a gateway may have deleted it: {errors}; {stall}"
     raise Inconclusive(f"Iggy's SDK cannot write to {partition} either, and nothing is lost: {errors}; {stall}")

@@ -20,7 +20,7 @@ RACKS = {1: "east", 2: "west", 3: None}
 
 @pytest.fixture(scope="module")
 def cluster():
-    with deployment("0.11", gateways=0, links=True, THREADS=1) as gateways:
+    with deployment("0.12", gateways=0, links=True, THREADS=1) as gateways:
         for node, rack in RACKS.items():
             gateways.add(node, **({"BROKER_RACK": rack} if rack else {})).start()
         yield gateways
@@ -250,7 +250,7 @@ def test_every_gateway_shows_the_racks(gateways):
 
 
 def test_a_gateway_that_never_saw_the_old_topic_refuses_its_offsets_at_once():  # D2-26
-    with deployment("0.11", gateways=2, THREADS=1) as gateways, gateways.connect(1) as conn:
+    with deployment("0.12", gateways=2, THREADS=1) as gateways, gateways.connect(1) as conn:
         assert mktopic(conn, "t", 1) == 0
         write(conn, "t", [b"old"] * 100)
         assert conn.rq("DeleteTopics", 5, {"names": ["t"]})["topics"][0]["err"] == 0

@@ -43,8 +43,8 @@ def replace_directory(gateways):
     [
         "0.12",
         pytest.param("0.11", marks=pytest.mark.release),
-        pytest.param("apache", marks=[pytest.mark.apache, pytest.mark.real_iggy]),
-        pytest.param("apache-cluster", marks=[pytest.mark.apache, pytest.mark.real_iggy]),
+        pytest.param("apache", marks=pytest.mark.apache),
+        pytest.param("apache-cluster", marks=pytest.mark.apache),
     ],
 )
 def test_each_gateway_fails_after_iggy_has_got_a_new_directory(deploy, kind):

@@ -61,7 +61,7 @@ def denial(request):
 
 @pytest.fixture
 def one():
-    with deployment("0.11", gateways=1, between=Lookups, GROUP_INITIAL_REBALANCE_DELAY_MS=0) as started:
+    with deployment("0.12", gateways=1, between=Lookups, GROUP_INITIAL_REBALANCE_DELAY_MS=0) as started:
         yield started
 
 
@@ -246,7 +246,7 @@ def test_a_group_of_1000_members_stores_10000_offsets():
     protocols = [{"name": name, "meta": b"\0\0" + names + b"\xff" * 4} for name in ("range", "cooperative-sticky")]
     join = {"group": group, "session": 600_000, "rebalance": 600_000, "ptype": "consumer", "protos": protocols}
 
-    with many_open_files(), deployment("0.11", gateways=1, MAX_CONNECTIONS=1100) as one, contextlib.ExitStack() as stack:
+    with many_open_files(), deployment("0.12", gateways=1, MAX_CONNECTIONS=1100) as one, contextlib.ExitStack() as stack:
         conns = [stack.enter_context(one.connect(1)) for _ in range(1000)]
         assert [mktopic(conns[0], topic, 250) for topic in topics] == [0] * len(topics)
 

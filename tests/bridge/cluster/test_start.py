@@ -11,7 +11,7 @@ from tests.bridge.cluster.stored_log import LOG, RECORDINGS, SECONDS, SETTINGS, 
 from tests.support.deployment import deployment
 from tests.support.gateways import SLOTS, group_in
 from tests.support.metrics import metrics
-from tests.support.sdk import Client, message
+from tests.support.sdk import Client, message, sdk_for
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, page, ready
 from tests.support.wait import wait_until
 
@@ -29,12 +29,13 @@ ON_OUR_LISTENER = pytest.mark.parametrize("gateways", ["any"], indirect=True)
 @pytest.fixture(params=["any", APACHE])
 def gateways(request):
     with deployment(request.param, gateways=0) as running:
+        running.kind = request.param
         yield running
 
 
 @pytest.fixture
 def iggy(gateways):
-    with contextlib.closing(Client("python-0.11", gateways.server.iggy_address)) as client:
+    with contextlib.closing(Client(sdk_for(gateways.kind), gateways.server.iggy_address)) as client:
         client.login(user=ROOT_USER, password=ROOT_PASSWORD)
         yield client
 
@@ -87,7 +88,6 @@ def test_a_paused_gateway_ends_if_another_has_taken_its_node_id():
         assert ready(second.http_address)[0] == 200
 
 
-@pytest.mark.protocol_0_11
 def test_a_missing_permission_is_named(gateways, iggy):
     if not iggy.streams():
         iggy.create_stream(name="kafka")
@@ -184,10 +184,9 @@ def test_a_signal_ends_a_start_that_waits_for_the_log():
 
 
 @pytest.mark.parametrize("kind", [pytest.param("any", marks=SANITIZED_ONLY), APACHE])
-@pytest.mark.protocol_0_11
 def test_a_deleted_log_is_reported_and_the_next_start_creates_it(kind):
     with deployment(kind, gateways=1) as gateways:
-        with contextlib.closing(Client("python-0.11", gateways.server.iggy_address)) as iggy:
+        with contextlib.closing(Client(sdk_for(kind), gateways.server.iggy_address)) as iggy:
             iggy.login(user=ROOT_USER, password=ROOT_PASSWORD)
             iggy.delete_topic(**LOG)
         wait_until(lambda: "the next start of a gateway" in gateways[1].log(), "the error", SECONDS)

@@ -91,6 +91,23 @@ def test_commits_rewinds_and_deletions_pass_in_both_directions(switch):
     assert perr(switch.on.rq("OffsetFetch", 7, {"group": "same", "topics": None}))["meta"] == "text"
 
 
+@pytest.mark.parametrize("switch", ["cluster", APACHE], indirect=True)
+def test_metadata_are_imported_and_do_not_outlive_their_commit(switch):  # D12-43
+    def committed(conn):
+        found = perr(conn.rq("OffsetFetch", 7, {"group": "g", "topics": None}))
+        return found["off"], found["epoch"], found["meta"]
+
+    with_text = [{"name": "t", "parts": [{"p": 0, "off": 5, "epoch": 2, "meta": "text"}]}]
+    assert perr(switch.off.rq("OffsetCommit", 8, {"group": "g", "topics": with_text}))["err"] == 0
+    switch.start("g")
+    assert committed(switch.on) == (5, 2, "text")
+
+    for offset in 6, 5:
+        commit(switch.on, "g", "t", offset)
+        switch.wait_for_mirror()
+    assert committed(switch.off) == (5, -1, "")
+
+
 @pytest.mark.parametrize("switch", ["cluster"], indirect=True)
 def test_the_last_gateway_retries_the_mirror_before_it_stops(switch):
     switch.start("g")

@@ -13,7 +13,7 @@ from tests.support.deployment import deployment
 from tests.support.gateways import NOT_SERVED, SLOTS, group_in
 from tests.support.kwire import mktopic, perr
 from tests.support.metrics import metrics
-from tests.support.sdk import Client
+from tests.support.sdk import Client, sdk_for
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
 from tests.support.wait import wait_until
 
@@ -157,7 +157,6 @@ def test_a_partition_without_a_primary_does_not_hold_up_the_others():
 
 
 @pytest.mark.parametrize("kind", [LONG[0], APACHE])
-@pytest.mark.protocol_0_11
 def test_iggy_trims_a_busy_slot_and_an_idle_group_in_it_stays(kind):
     cleaner = {"cleaner": "1 s"} if "apache" in kind else {}
     with deployment(kind, gateways=1, server_settings=cleaner, **SETTINGS) as gateways, gateways.connect(1) as conn:
@@ -171,7 +170,7 @@ def test_iggy_trims_a_busy_slot_and_an_idle_group_in_it_stays(kind):
             ]
             assert perr(conn.rq("OffsetCommit", 8, {"group": group_in(0), "topics": topics}))["err"] == 0
 
-        with contextlib.closing(Client("python-0.11", gateways.server.iggy_address)) as iggy:
+        with contextlib.closing(Client(sdk_for(kind), gateways.server.iggy_address)) as iggy:
             iggy.login(user=ROOT_USER, password=ROOT_PASSWORD)
 
             def kept_mib():

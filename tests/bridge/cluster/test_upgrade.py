@@ -24,14 +24,14 @@ from tests.support.deployment import deployment
 from tests.support.kwire import mktopic, pparts
 from tests.support.ledger import AT_LEAST_ONCE, REREAD, Ledger
 from tests.support.seeker import Seeker, coordinator_of
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
+from tests.support.server import ready
 from tests.support.steady import Steady
 from tests.support.verifiable import Verifiable
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.spread
 
-RELEASES, UNTRIMMED_RELEASE = ("18bf62dd", "bc2fb807", "eb1382ec", "505e5669", "8c11f9c"), "2d23a3d"
+RELEASES, UNTRIMMED_RELEASE = ("efc60b8c", "18bf62dd", "bc2fb807", "eb1382ec", "505e5669", "8c11f9c"), "2d23a3d"
 COMMITS = 40  # for each gateway, after each step
 CHANGES = 40  # for each gateway, after each step
 KINDS = [
@@ -116,8 +116,7 @@ class Books:
             list(pool.map(work, self.gateways.nodes))
 
     def _first_offset(self, table):
-        with contextlib.closing(wire.Connection(self.gateways.server.iggy_address, seconds=PATIENCE)) as iggy:
-            iggy.login(ROOT_USER, ROOT_PASSWORD)
+        with wire.Client(self.gateways.server.iggy_address, PATIENCE) as iggy:
             return iggy.poll(*table, 0, kind=FIRST, count=1)[-1][0]["offset"]
 
     def fill(self, table):
@@ -165,15 +164,10 @@ def start_clients(stack, gateways, name, bootstrap, tolerated):
 @pytest.mark.parametrize(("release", "tables"), [*((one, "old") for one in (*RELEASES, UNTRIMMED_RELEASE)), (UNTRIMMED_RELEASE, "new")])
 @pytest.mark.parametrize("cluster", ["on", "off"])
 @pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.protocol_0_11
 def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kind, cluster, release, tables, tmp_path):
     old, is_cluster = releases.program(release), cluster == "on"
     has_small_segments = tables == "new" or release != UNTRIMMED_RELEASE
     gateways = deployment(kind, tmp_path, gateways=0, program=old, CLUSTER=cluster, GROUP_INITIAL_REBALANCE_DELAY_MS=0)
-    if kind == "cluster":
-        gateways.server.settings["IGGY_LISTEN_VERSIONS"] = "any"  # the test reads with protocol 0.11
-    elif kind == "apache-cluster":
-        gateways.server.inbox = 65_536  # a node never gets back the writes that a full inbox drops
 
     def settle():
         for one in gateways.nodes.values():

@@ -15,7 +15,7 @@ def cases(*choices: Iterable[str], usual: Iterable[str] = (), slow: str = "", si
 
     def mark(name: str) -> pytest.MarkDecorator | list[pytest.MarkDecorator]:
         if name.startswith("apache"):
-            return [pytest.mark.apache, pytest.mark.protocol_0_11]
+            return [pytest.mark.apache, pytest.mark.protocol_0_11("purge")]
         if name == slow:
             return pytest.mark.release("packages")
         return pytest.mark.repeated("release") if name in usual else pytest.mark.release

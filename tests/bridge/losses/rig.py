@@ -3,7 +3,6 @@
 import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.bridge.kinds import protocol_of
 from tests.bridge.losses.consumers import TOPIC
 from tests.support import kwire, sdk
 from tests.support.asks import LATEST, connect
@@ -31,7 +30,6 @@ class Rig:
         self.stack, self.folder, self.kind, self.has_cluster = stack, folder, kind, bool(gateways)
         self.consumers, self.runs = [], []
 
-        self.protocol = "0.12" if kind == "node" else protocol_of(kind)
         settings |= {"crash_rules": True, "TOPIC_DURABILITY": "replicated", "AUTO_CREATE_TOPICS": "false"}
         self.bridge = stack.enter_context(deployment(kind, folder, gateways=gateways, **settings))
         stack.callback(lambda: print(*(one.log()[-3000:] for one in self.bridge.brokers), sep="\n"))
@@ -94,7 +92,7 @@ class Rig:
 
     @contextlib.contextmanager
     def sdk(self, address=None):
-        client = sdk.Client(f"python-{self.protocol}", address or self.bridge.server.iggy_address)
+        client = sdk.Client(sdk.sdk_for(self.kind), address or self.bridge.server.iggy_address)
         with contextlib.closing(client):
             client.login(user=ROOT_USER, password=ROOT_PASSWORD)
             yield client
@@ -137,13 +135,7 @@ class Rig:
             wait_until(lambda: not iggy.read(TOPIC, 0), "the purge")
 
     def recreate(self):
-        if self.protocol == "0.12":
-            with self.sdk() as client:
-                client.delete_topic(**NAMES)
-                client.create_topic(**NAMES, partitions=1)
-            return
-
-        iggy = Direct(self.bridge.server.iggy_address)  # Iggy 0.9.0-edge.5 refuses an option of the SDK
+        iggy = Direct(self.bridge.server.iggy_address)
         with contextlib.closing(iggy.client):
             iggy.delete_topic(TOPIC)
             iggy.create_topic(TOPIC, 1)

@@ -1,4 +1,4 @@
-"""With protocol 0.12, only `persisted` or other replicas protect a record: the options of topics, and the warning."""
+"""With protocol 0.12, only `persisted` protects a record from a kill of all nodes: the options of topics, and the warning."""
 
 import pytest
 
@@ -34,13 +34,10 @@ def test_each_new_topic_of_a_single_node_is_persisted():
         assert not bridge.gateway.lines(AT_RISK)
 
 
-def test_in_a_cluster_only_topics_with_one_replica_are_persisted():
+def test_each_new_topic_of_a_cluster_is_persisted():
     with deployment("cluster", crash_rules=True) as bridge:
-        assert [create(bridge, f"factor{factor}", factor) for factor in (-1, 1, 2, 3)] == [{}, PERSISTED, {}, {}]
+        assert [create(bridge, f"factor{factor}", factor) for factor in (-1, 1, 2, 3)] == [PERSISTED] * 4
         assert create(bridge, "flushed", 3, [{"name": "flush.messages", "value": "1"}]) == PERSISTED
-
-        bridge.cluster.set_default_factor(1)
-        assert create(bridge, "one-by-default") == PERSISTED
         assert not bridge.gateway.lines(AT_RISK)
 
 
@@ -68,7 +65,7 @@ def test_a_durability_that_is_set_holds_for_each_factor(durability, options, war
         assert len(bridge.gateway.lines(AT_RISK)) == warnings
 
 
-def test_a_start_warns_once_of_existing_topics_with_one_replica():
+def test_a_start_warns_once_of_existing_topics_with_any_number_of_replicas():
     """`replicated` creates topics as release 0.5.0 does by default."""
     with deployment("cluster", crash_rules=True, TOPIC_DURABILITY="replicated") as bridge:
         for name, factor in ("orders", 1), ("payments", 1), ("three", 3):
@@ -80,4 +77,4 @@ def test_a_start_warns_once_of_existing_topics_with_one_replica():
             write(conn, "orders", [b"record"])
 
         (warning,) = bridge.gateway.lines(AT_RISK)
-        assert 'count=2 topics="orders,payments"' in warning
+        assert 'count=3 topics="orders,payments,three"' in warning

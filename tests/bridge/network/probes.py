@@ -17,7 +17,7 @@ HOUR_MS = 3_600_000
 HTTP = {"HTTP_ADDR": "0.0.0.0:0"}  # for readiness() and gauge() of a gateway on a test host
 
 SINGLE_SERVERS = ["0.11", "0.12", pytest.param("apache", marks=pytest.mark.apache)]
-CLUSTERS = ["cluster", pytest.param("apache-cluster", marks=[pytest.mark.apache, pytest.mark.real_iggy, pytest.mark.alone])]
+CLUSTERS = ["cluster", pytest.param("apache-cluster", marks=[pytest.mark.apache, pytest.mark.alone])]
 
 
 def eventually(condition, what):

@@ -35,6 +35,20 @@ def test_the_survivor_of_iggy_and_another_gateway_always_lists_itself(kind, depl
     write_with_retries(gateways[1], b"x")
 
 
+def test_the_unused_connections_of_an_outage_get_no_hint_at_logins(deploy, tmp_path):
+    """librdkafka drops its new connection to a coordinator when it is told of another one."""
+    gateways = deploy("0.12", tmp_path, gateways=2, THREADS=1)
+    group = gateways.group_of(1)
+    gateways.server.kill()
+    eventually(lambda: gateways.owner(group) != 1, "the gateway gives its groups up")
+
+    for _ in range(6):
+        with gateways.connect(1) as conn:
+            done(conn.rq("ApiVersions", 3, {"name": "librdkafka", "ver": "2.0.2"}))
+    assert 1 in probes.brokers(gateways[1])
+    assert not gateways[1].lines("has left after ApiVersions")
+
+
 def assert_response_follows_the_takeover(gateways, conn):
     """The response is there before a long poll ends that began after both gateways had noticed the cut."""
     eventually(lambda: set(probes.nodes_up(gateways[1]).values()) == {0}, "gateway 1 notices the cut")

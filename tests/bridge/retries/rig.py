@@ -13,7 +13,7 @@ from tests.support.deployment import deployment
 from tests.support.direct import FROM_FIRST, FROM_OFFSET, STREAM, Direct, Record
 from tests.support.faults import BY_CODE, HEADER
 from tests.support.kwire import NOW, batch, mktopic, perr
-from tests.support.losses import GET_STREAM, GET_TOPIC, POLL, SEND
+from tests.support.losses import POLL, SEND
 from tests.support.relay import Relay, _frames
 from tests.support.wait import wait_until
 
@@ -139,8 +139,7 @@ class Rig(contextlib.ExitStack):
 
     def _aim_tap(self):
         with self.iggy() as iggy:
-            stream, _ = wire.stream_header(iggy.client.read(GET_STREAM, wire.ident(STREAM)))
-            topic, _ = wire.topic_header(iggy.client.read(GET_TOPIC, wire.ident(STREAM) + wire.ident(self.topic)))
+            stream, topic = iggy.client.stream(STREAM), iggy.client.topic(STREAM, self.topic)
 
         pairs = itertools.product((STREAM, stream["id"]), (self.topic, topic["id"]))
         self.tap.places = tuple(wire.ident(one) + wire.ident(other) for one, other in pairs)

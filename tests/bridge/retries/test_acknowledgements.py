@@ -9,7 +9,7 @@ from tests.bridge.retries.rig import Producer, Rig, filler, numbered, started
 from tests.support.losses import cut_log
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.build("asan"), pytest.mark.protocol_0_11]
+pytestmark = pytest.mark.build("asan")
 
 SEQUENCE_MAX = 2**31 - 1
 SAME = [b"same"]
@@ -17,6 +17,7 @@ SAME = [b"same"]
 
 @pytest.mark.parametrize("is_refilled", [False, True], ids=["empty", "refilled"])
 @pytest.mark.parametrize("loss", [Rig.purge, Rig.recreate])
+@pytest.mark.protocol_0_11("purge")
 def test_a_retry_is_written_after_its_first_attempt_was_deleted(rig, loss, is_refilled):
     """Gateway 2 has written one first attempt, and has read the other. The refill has equal records."""
     producers = [Producer(rig, 1), Producer(rig, 2)]
@@ -50,6 +51,7 @@ def test_retries_are_written_in_order_after_iggy_has_lost_their_first_attempts()
 
 @pytest.mark.parametrize("route", [(1, 1), (1, 2), (2, 1)], ids=["one-gateway", "moves", "returns"])
 @pytest.mark.parametrize("count", [1, 2], ids=["between-batches", "within-a-batch"])
+@pytest.mark.protocol_0_11
 def test_equal_records_are_stored_after_the_sequence_has_wrapped(rig, route, count):
     """A gateway accepts a gap at the second attempt, which saves the test 2^31 records."""
     producer, wrapped = Producer(rig, 1), count - 1
@@ -69,6 +71,7 @@ def test_equal_records_are_stored_after_the_sequence_has_wrapped(rig, route, cou
     [(1, [b"a", b"x", b"c"], 0), (1, [b"a", b"b", b"c", b"d"], 0), (0, [b"x", b"a", b"b", b"c"], 0), (0, [b"0"], 1)],
     ids=["value", "longer", "earlier", "epoch"],
 )
+@pytest.mark.protocol_0_11
 def test_a_batch_that_only_resembles_one_in_the_log_is_stored(rig, sequence, values, epoch):
     producer = Producer(rig, 1)
     producer.deliver(0)
@@ -78,6 +81,7 @@ def test_a_batch_that_only_resembles_one_in_the_log_is_stored(rig, sequence, val
     assert rig.stored()[4:] == values
 
 
+@pytest.mark.protocol_0_11
 def test_batches_in_flight_pass_a_gap_in_order(rig):
     producer = Producer(rig, 1)
     producer.deliver(0)
@@ -85,6 +89,7 @@ def test_batches_in_flight_pass_a_gap_in_order(rig):
     assert producer.move(2).deliver_all(range(5, 10)) == [1, 2, 3, 4, 5]
 
 
+@pytest.mark.protocol_0_11
 def test_a_gap_is_refused_on_each_new_connection(rig):
     producer = Producer(rig, 1)
     producer.deliver(0)
@@ -96,6 +101,7 @@ def test_a_gap_is_refused_on_each_new_connection(rig):
     assert producer.deliver_all([1, 2]) == [1, 2]
 
 
+@pytest.mark.protocol_0_11
 def test_a_gateway_that_may_not_poll_stores_a_retry_twice_with_new_ids(rig):
     """Each permission of Iggy 0.9 to look up a topic includes its polls, so the relay denies them."""
     rig.tap.denies_polls = True
@@ -155,8 +161,8 @@ def until_a_majority_has(rig, expected):
 
 
 @pytest.mark.apache(build="asan")
-@pytest.mark.real_iggy
 @pytest.mark.alone
+@pytest.mark.three_nodes
 def test_after_a_failover_another_gateway_finds_the_first_attempts():
     with started("apache-cluster", 2, between=None) as gateways, Rig(gateways) as rig:
         producer = Producer(rig, 1)
@@ -171,10 +177,10 @@ def test_after_a_failover_another_gateway_finds_the_first_attempts():
 
 
 @pytest.mark.apache(build="asan")
-@pytest.mark.real_iggy
 @pytest.mark.alone
 @pytest.mark.root
 @pytest.mark.parametrize("node", [1, 2], ids=["same-gateway", "other-gateway"])
+@pytest.mark.three_nodes
 def test_a_write_that_only_the_former_primary_has_is_not_acknowledged(network, node):
     with started("apache-cluster", 2, between=None, network=network) as gateways, Rig(gateways) as rig:
         producer, (primary, *followers) = Producer(rig, 1), gateways.iggy_hosts

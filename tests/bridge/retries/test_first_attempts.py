@@ -12,7 +12,7 @@ from tests.support.losses import FIRST
 from tests.support.wait import wait_until
 from tests.support.wire import xxh3
 
-pytestmark = [pytest.mark.build("asan"), pytest.mark.protocol_0_11]
+pytestmark = pytest.mark.build("asan")
 
 HOUR_MS = 3_600_000
 
@@ -84,6 +84,7 @@ def test_the_timestamps_of_records_do_not_limit_the_search(rig, shift_ms):
 
 
 @pytest.mark.parametrize("loss", [Rig.purge, Rig.recreate])
+@pytest.mark.protocol_0_11("purge")
 def test_a_first_attempt_is_found_at_an_offset_that_iggy_has_used_before(rig, loss):
     Producer(rig, 2).deliver(0, filler(10))
     loss(rig)
@@ -106,6 +107,7 @@ def test_first_attempts_are_found_on_both_sides_of_an_offset_gap():
         assert rig.stored() == numbered(4)
 
 
+@pytest.mark.protocol_0_11
 def test_a_batch_is_not_written_after_its_client_has_closed_the_connection(rig):
     """The first gateway's read shows the partition as it was before the retry."""
     producer = Producer(rig, 2)

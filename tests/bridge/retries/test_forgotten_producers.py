@@ -8,7 +8,6 @@ import random
 import pytest
 
 from tests.bridge.retries.rig import Producer, StandinRig, numbered, started
-from tests.bridge.routine.history import LAST_RELEASE
 from tests.support import effort, releases
 from tests.support.application import read_log
 from tests.support.kwire import perr
@@ -234,10 +233,10 @@ def test_a_random_history_stores_each_batch_once_and_in_order(rig):
 
 @pytest.mark.release("upgrades")
 @pytest.mark.parametrize("mode", ["off", "on"])
-def test_a_gateway_of_the_last_release_beside_this_one_acknowledges_nothing_false(mode):
+def test_a_gateway_of_0_7_0_beside_this_one_acknowledges_nothing_false(mode):
     """That gateway passes Iggy's refusal on, and its client continues with a new epoch."""
     with started("node", 2, mode, between=None) as gateways:
-        gateways[2].program = releases.program(LAST_RELEASE)
+        gateways[2].program = releases.program("18bf62dd")
         with StandinRig(gateways) as rig:
             producer = Producer(rig, 2)
             deliver(producer, (2, 0), (1, 1), (2, 2))

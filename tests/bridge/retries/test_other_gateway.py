@@ -8,7 +8,7 @@ import pytest
 from tests.bridge.retries.rig import Producer, Rig, filler, numbered
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan"), pytest.mark.protocol_0_11]
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 UNREAD_SECONDS = 2
 
@@ -18,6 +18,7 @@ def cluster(request):
     return request.param
 
 
+@pytest.mark.protocol_0_11
 def test_a_retry_gets_the_first_offset_and_append_time(gateways):
     with Rig(gateways, {"message.timestamp.type": "LogAppendTime"}) as rig:
         old, new = rig.roles()

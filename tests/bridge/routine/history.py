@@ -10,6 +10,7 @@ from tests.bridge.cluster.faults.blows import EXTRA
 from tests.bridge.cluster.faults.ordeal import deck
 from tests.bridge.kinds import protocol_of
 from tests.bridge.routine import old_data
+from tests.bridge.routine.observer import Observer, lengthen_logs
 from tests.bridge.routine.progress import ClientRelays, IggyRelay, Progress
 from tests.bridge.routine.timeline import Timeline
 from tests.support import releases
@@ -28,7 +29,7 @@ PAUSE_SECONDS = 0.005  # between two records of a client, so at 20 ms a write is
 DOWN_SECONDS_MAX = 3
 UNKNOWN_PRODUCER_ID = 59
 WITH_CRASH_RULES = ("0.11", "0.12", "node")
-LAST_RELEASE = "18bf62dd"  # 0.7.0
+LAST_RELEASE = "efc60b8c"  # 0.8.0
 RELEASE_WITHOUT_JOINS = "bc2fb807"  # 0.6.0
 BRIEF_PAUSE_SECONDS_MAX = 8  # the longer ones cause a takeover
 QUEUEING_SECONDS = 0.1  # with responses so late, several batches of each partition wait
@@ -59,6 +60,7 @@ class Gateway:
     def __init__(self, servers, relays, chance, note):
         self.servers, self.relays, self.chance, self.note = servers, relays, chance, note
         self.events = [self.restart_gateway, self.kill_gateway, self.restart_iggy, self.kill_iggy]
+        self.observer = None
 
     def settle(self):
         pass
@@ -144,6 +146,33 @@ class Gateway:
         assert old, "the history must begin with an earlier release"
         for program, gateway in itertools.product((None, old), self.servers.brokers):
             self._replace(gateway, program, go_on)
+
+    # ---- replays: with an observer ----
+
+    def _meet_replay(self, stopped):
+        with self.observer.replay():
+            for gateway in stopped:
+                gateway.start()
+
+    def restart_into_replay(self, go_on, gateways=()):
+        for gateway in gateways:
+            assert gateway.stop() == 0
+        self.observer.prepare_replay()
+        self.restart_iggy(go_on)
+        self._meet_replay(gateways)
+
+    def kill_into_replay(self, go_on, gateways=()):
+        for gateway in gateways:
+            gateway.kill()
+        self.observer.prepare_replay()
+        self.kill_iggy(go_on)
+        self._meet_replay(gateways)
+
+    def restart_all(self, go_on):
+        self.restart_into_replay(go_on, self.servers.brokers)
+
+    def kill_all(self, go_on):
+        self.kill_into_replay(go_on, self.servers.brokers)
 
     # ---- joined writes: with protocol 0.12, behind the relay ----
 
@@ -370,12 +399,12 @@ def servers_of(kind, folder, is_cluster, relay, program):
 
 
 def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=CLIENTS, only=(), has_short_pages=False,
-         has_near_clients=False, listener=None, loads=None, program=None):
+         has_near_clients=False, listener=None, loads=None, program=None, is_observed=False):
     """So many events. kind: a single Iggy server that Bridge knows, "embedded" or "kafka". only: the names of the
     events, instead of all short ones. round_trip_ms: of the relays of progress.py; with 0 there are none.
     has_near_clients: only Iggy has a relay. listener: the program that serves as Iggy.
     loads: for start_client, by the name of a client. program: that of the gateways at first.
-    Returns the stopped servers."""
+    is_observed: an Observer runs, and a gateway must meet a replay. Returns the stopped servers."""
     timeline = Timeline(folder)
     timeline.note(f"--seed={seed}; logs and data: {folder}")
     chance, counts = random.Random(seed), collections.Counter()
@@ -396,6 +425,8 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
 
         has_gaps = protocol_of(kind) == "0.11"
         loads = dict.fromkeys(names, (PARTITIONS, PAUSE_SECONDS)) | (loads or {})
+        if is_observed and kind == "apache":
+            lengthen_logs(servers.server.iggy_address, [(one, p) for one in names for p in range(loads[one][0])])
         clients = [stack.enter_context(start_client(one, relays.bootstrap, folder, has_gaps, loads[one])) for one in names]
         stack.callback(lambda: print(dict(counts), f"most repeats: {dict(progress.highest)}", *clients, sep="\n"))
         stack.callback(timeline.explain, clients)
@@ -413,6 +444,8 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
         go_on()
         if not program:  # with protocol 0.11, release 0.6.0 reads them all
             check_first_reads(servers, len(names))
+        if is_observed:
+            run.observer = stack.enter_context(Observer(servers, clients, timeline.note))
         for event, _ in zip(deck(chance, events), range(count), strict=False):
             timeline.begin(event.__name__, clients)
             counts[event.__name__] += 1
@@ -427,5 +460,7 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
         faults = [f"{client.topic}: {line}" for client in clients for line in client.verdict() + client.undelivered()]
         assert not faults, faults
         assert UNKNOWN_PRODUCER_ID not in progress.produce_errors, "Java and franz-go would hide this error"
+        for what in ("ends", "commits", "replays met") if is_observed else ():
+            assert run.observer.counts[what], f"no {what} were observed"
         assert not client_seconds or progress.highest["Produce"], "the relays have counted nothing"
     return servers

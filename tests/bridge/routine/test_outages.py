@@ -47,7 +47,6 @@ def test_iggy_saves_each_message_of_a_new_topic_unless_it_is_buffered(kind, dura
 
 @pytest.mark.apache
 @pytest.mark.parametrize("kind", ["apache", "apache-cluster"])
-@pytest.mark.protocol_0_11("apache-cluster")  # on 0.10, only `persisted` survives the kill of a quorum
 def test_a_quiet_topic_survives_a_kill(kind):
     values = [b"schema %d" % number for number in range(20)]
     with deployment(kind) as bridge:

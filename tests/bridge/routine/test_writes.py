@@ -4,7 +4,7 @@ import contextlib
 
 import pytest
 
-from tests.bridge.kinds import APACHE
+from tests.bridge.kinds import APACHE, protocol_of
 from tests.support.application import read_log
 from tests.support.asks import connect, done
 from tests.support.deployment import deployment
@@ -14,11 +14,12 @@ from tests.support.metrics import metrics
 from tests.support.relay import Relay, _frames
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.build("asan"), pytest.mark.protocol_0_11]
+pytestmark = pytest.mark.build("asan")
 
 KINDS = ["0.11", APACHE[0]]
 SEND, REPLY_OPERATION = 160, 208  # Iggy's operation, and its place in the header of a reply
 TIMED_OUT = 7
+GAP_ERRORS = {"0.11": TIMED_OUT, "0.12": 45}  # OUT_OF_ORDER_SEQUENCE_NUMBER (G-5)
 SMALL_BYTES, LARGE_BYTES = 10, 100_000
 
 
@@ -126,7 +127,7 @@ def test_a_batch_on_a_new_connection_does_not_overtake_one_that_was_lost_with_th
         assert mktopic(old, "t") == 0
         done(write(old, b"first", 0))
 
-        assert write(new, b"third", 2)["err"] == TIMED_OUT
+        assert write(new, b"third", 2)["err"] == GAP_ERRORS[protocol_of(kind)]
         done(write(new, b"second", 1))
         done(write(new, b"third", 2))
         assert stored(bridge.bootstrap) == [b"first", b"second", b"third"]
@@ -143,7 +144,7 @@ def test_a_batch_at_the_new_leader_does_not_overtake_one_at_the_old_leader(kind)
         wait_until(lambda: not gateways.links[1].marker, "the write leaves the old leader")
         refusal = write(new, b"third", 2)["err"]
         gateways.mend(1)
-        assert refusal == TIMED_OUT
+        assert refusal == GAP_ERRORS[protocol_of(kind)]
 
         # As a producer does, once its earlier batches are acknowledged.
         if perr(old.response())["err"]:

@@ -2,9 +2,8 @@
 
 import pytest
 
-from tests.bridge.standin import raw
-from tests.bridge.standin.raw import Raw, refusal
 from tests.bridge.standin.rig import Requests, Rig
+from tests.support import wire
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
@@ -72,7 +71,7 @@ def test_deletions_of_a_group_overlap_and_hold_up_nothing_else(cluster, rig):
 
 def test_a_blocked_change_waits_alone_and_the_leader_keeps_its_route(cluster, rig):
     cluster.hold_deletions()
-    assert refusal(Raw(cluster.address).call, raw.DELETE_TOPIC, raw.NAMES) == 57
+    assert wire.refusal(wire.Session(cluster.address).call, wire.DELETE_TOPIC, wire.ident("kafka") + wire.ident("t")) == 57
 
     change = {"type": TOPIC, "name": "t", "configs": [{"name": "retention.ms", "op": 0, "value": "9000"}]}
     altering = begin(rig, "IncrementalAlterConfigs", 1, {"res": [change]})

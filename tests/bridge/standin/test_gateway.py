@@ -7,7 +7,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from tests.bridge.standin.raw import CREATE_STREAM, Raw
 from tests.bridge.standin.rig import EARLIEST, Requests, Rig, offsets_of
 from tests.support import kwire, wire
 from tests.support.compose import check_topics_of_connect, settings_of
@@ -90,7 +89,7 @@ def test_a_waiting_consumer_gets_a_record_that_another_client_sends_to_the_new_p
     with consumer_of(rig, (0, 0), (1, 0)) as consumer:
         wait_until(lambda: cluster.counters().deferred, "a wait")
         cluster.move("t", 0, 0)
-        Raw(cluster.addresses[0]).send(0, payload=b"moved")
+        wire.Topic(wire.Session(cluster.addresses[0])).send(0, payload=b"moved")
         assert take(consumer, 1)[0].value() == b"moved"
 
 
@@ -204,7 +203,7 @@ def test_a_primary_that_is_late_with_other_metadata_refuses_nothing(cluster, rig
     use_the_partition(0)
     cluster.lag(1)
     for offset in range(1, 4):
-        Raw(cluster.address).call(CREATE_STREAM, wire.name(f"s{offset}"))
+        wire.Session(cluster.address).call(wire.CREATE_STREAM, wire.name(f"s{offset}"))
         rig.conn.rq("DescribeConfigs", 2, {"res": [{"type": 2, "name": "t"}]})  # reads the topic again
         use_the_partition(offset)
     assert cluster.counters().refusals[58] == 0
@@ -268,13 +267,13 @@ def test_more_partitions_keep_the_size_of_each(cluster, tmp_path):
     with Rig(cluster, tmp_path) as rig:
         rig.create("t", 2, {"retention.bytes": 8 << 30})
         assert rig.conn.rq("CreatePartitions", 2, {"topics": [{"name": "t", "count": 8}]})["topics"][0]["err"] == 0
-    assert Raw(cluster.address).topic()[0]["max_topic_size"] == struct.pack("<Q", 64 << 30)
+    assert wire.Session(cluster.address).topic("kafka", "t")["max"] == 64 << 30
 
 
 def test_durability_and_segment_size_reach_the_server(cluster, tmp_path):
     with Rig(cluster, tmp_path, TOPIC_DURABILITY="persisted") as rig:
         rig.create("t", 1, {"segment.bytes": 16 << 20})
-    options, _ = Raw(cluster.address).topic()
+    options = wire.Session(cluster.address).topic("kafka", "t")["options"]
     assert options["durability"] == options["consumer_offset_durability"] == b"persisted"
     assert options["segment_size"] == struct.pack("<Q", 16 << 20)
 

@@ -47,7 +47,7 @@ class Group:
         wait_until(lambda: sorted(map(len, self.poll())) == list(counts), lambda: (self.poll(), self.errors))
 
 
-@pytest.fixture(scope="module", params=["embedded", "0.11"])
+@pytest.fixture(scope="module", params=["embedded", "0.12"])
 def bootstrap(request):
     with deployment(request.param, **SETTINGS) as server:
         yield server.bootstrap

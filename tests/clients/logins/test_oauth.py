@@ -74,7 +74,6 @@ def total(metrics, name):
         pytest.param("apache", marks=pytest.mark.apache),
     ],
 )
-@pytest.mark.protocol_0_11
 def test_clients_work_through_three_token_lifetimes_and_a_key_rotation(kind, authority, tmp_path, monkeypatch):
     with contextlib.ExitStack() as stack:
         provider = stack.enter_context(Provider(tmp_path, [CLIENT], authority, LIFETIME_S))
@@ -152,7 +151,6 @@ for record in kafka.KafkaConsumer("news", bootstrap_servers=sys.argv[1], group_i
 
 
 @pytest.mark.parametrize("kind", [pytest.param("0.11", marks=pytest.mark.release), pytest.param("apache", marks=pytest.mark.apache)])
-@pytest.mark.protocol_0_11
 def test_consumers_renew_their_tokens_while_iggy_is_stopped_for_a_lifetime(kind, authority, tmp_path):
     libraries, seconds = ("java", "librdkafka", "kafkajs"), 30
     with contextlib.ExitStack() as stack:

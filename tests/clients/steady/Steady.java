@@ -48,6 +48,13 @@ public class Steady {
     static Map<String, Object> settingsWith(Map<String, Object> own) {
         var settings = new HashMap<>(own);
         settings.put("bootstrap.servers", bootstrap);
+        if (System.getenv("PLAIN_USER") != null) {
+            String login = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"%s\" password=\"%s\";";
+            settings.putAll(Map.of("security.protocol", "SASL_SSL", "sasl.mechanism", "PLAIN",
+                    "sasl.jaas.config", login.formatted(System.getenv("PLAIN_USER"), System.getenv("PLAIN_PASSWORD")),
+                    "ssl.truststore.type", "PEM", "ssl.truststore.location", System.getenv("SSL_CERT_FILE")));
+        }
+
         String tokenUrl = System.getenv("OAUTH_TOKEN_URL"), module = "org.apache.kafka.common.security.oauthbearer";
         if (tokenUrl == null) return settings;
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 )
 
 func must[T any](value T, err error) T {
@@ -45,6 +46,10 @@ func token(ctx context.Context) (oauth.Auth, error) {
 func open(options ...kgo.Opt) *kgo.Client {
 	if os.Getenv("OAUTH_TOKEN_URL") != "" {
 		options = append(options, kgo.SASL(oauth.Oauth(token)))
+	}
+	if user := os.Getenv("PLAIN_USER"); user != "" { // Go trusts SSL_CERT_FILE by itself
+		login := plain.Auth{User: user, Pass: os.Getenv("PLAIN_PASSWORD")}
+		options = append(options, kgo.DialTLS(), kgo.SASL(login.AsMechanism()))
 	}
 	return must(kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(os.Args[1], ",")...))...))
 }

@@ -18,6 +18,14 @@ if "OAUTH_TOKEN_URL" in os.environ:
         "sasl.oauthbearer.client.secret": os.environ["OAUTH_CLIENT_SECRET"],
         "https.ca.location": os.environ["OAUTH_CA_FILE"],
     }
+if "PLAIN_USER" in os.environ:
+    SETTINGS |= {
+        "security.protocol": "SASL_SSL",
+        "sasl.mechanism": "PLAIN",
+        "sasl.username": os.environ["PLAIN_USER"],
+        "sasl.password": os.environ["PLAIN_PASSWORD"],
+        "ssl.ca.location": os.environ["SSL_CERT_FILE"],
+    }
 members = set()
 
 

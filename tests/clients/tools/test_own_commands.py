@@ -150,7 +150,7 @@ def test_each_command_line_does_what_kafkas_tool_does(jvm, place, tmp_path, monk
 
 # ---- configs and acls ----
 
-SECURED = {"embedded": secured_server, "bridge": lambda: secured_server("0.11"), "kafka": lambda: secured_kafka(allows_everyone=False)}
+SECURED = {"embedded": secured_server, "bridge": lambda: secured_server("0.12"), "kafka": lambda: secured_kafka(allows_everyone=False)}
 
 
 def write_files(folder):

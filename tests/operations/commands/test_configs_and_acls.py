@@ -136,7 +136,7 @@ def test_a_list_without_a_response_fails_after_the_timeout(side, user):
 
 
 def test_the_wait_for_a_failed_broker_ends_when_it_has_left_the_cluster():
-    with deployment("0.11", gateways=2) as cluster, ThreadPoolExecutor() as pool:
+    with deployment("0.12", gateways=2) as cluster, ThreadPoolExecutor() as pool:
         options = ["--bootstrap-server", cluster.bootstrap]
         run("configs --alter --group shop --add-config consumer.session.timeout.ms=50000", *options)
 
@@ -170,7 +170,7 @@ def test_a_list_that_is_not_whole_fails(side, user):
 
 
 def test_the_iggy_backend_keeps_a_retention_and_says_that_it_has_no_acls(tmp_path):
-    with secured_server("0.11") as gateway:
+    with secured_server("0.12") as gateway:
         options = connection(tmp_path / "client", gateway.bootstrap, login(ROOT_USER))
         gateway.create("orders", config={"retention.ms": "3600000"})
         run("configs --alter --topic orders --add-config segment.ms=7200000", *options)

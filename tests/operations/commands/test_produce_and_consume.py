@@ -314,7 +314,7 @@ def test_tls_and_sasl_come_from_the_file_and_the_command_line(deploy, topic, tmp
     assert topic.run("consume --from-beginning --max-messages 1", *options)[0] == b"tea\n"
 
 
-@pytest.mark.parametrize("kind", ["embedded", "0.11"])
+@pytest.mark.parametrize("kind", ["embedded", "0.12"])
 def test_a_refusal_names_the_missing_permission(topic, tmp_path, kind):
     """The user mover only writes the topic, app only reads it, and guest has no permission."""
 

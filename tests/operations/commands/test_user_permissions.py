@@ -9,13 +9,12 @@ from tests.operations.commands.test_users import Operator, operator_of
 from tests.support.deployment import deployment
 from tests.support.kwire import batch, mktopic, perr, produce
 from tests.support.permissions import PASSWORD, log_in
-from tests.support.sdk import Client
+from tests.support.sdk import Client, sdk_for
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.needs("iggy_python")
 
-ON_APACHE = [pytest.mark.apache, pytest.mark.protocol_0_11]
 TOPIC_AUTHORIZATION_FAILED = 29
 
 
@@ -25,7 +24,7 @@ TOPIC_AUTHORIZATION_FAILED = 29
         "embedded",  # with protocol 0.12
         "0.11",
         pytest.param("0.12", marks=pytest.mark.release),
-        *(pytest.param(kind, marks=ON_APACHE) for kind in ("apache", "apache-cluster")),
+        *(pytest.param(kind, marks=pytest.mark.apache) for kind in ("apache", "apache-cluster")),
     ],
 )
 def kind(request):
@@ -41,7 +40,7 @@ def broker(kind):
 
 @pytest.fixture(scope="module")
 def sdk(kind, broker):
-    release = "python-0.12" if kind in ("embedded", "0.12") else "python-0.11"
+    release = "python-0.12" if kind == "embedded" else sdk_for(kind)
     with closing(Client(release, broker.iggy_server.iggy_address)) as client:
         client.login(user=ROOT_USER, password=ROOT_PASSWORD)
         yield client
@@ -68,10 +67,18 @@ def test_each_name_means_the_permission_that_the_sdk_calls_so(operator, sdk):
 
 
 def test_a_change_keeps_all_other_permissions(operator, sdk):
+    def create(stream):
+        """Iggy 0.10 refuses permissions on a stream or topic that does not exist."""
+        sdk.create_stream(name=stream)
+        for topic in "ab":
+            sdk.create_topic(stream=stream, topic=topic, partitions=1)
+        return sdk.stream(stream=stream)["id"], *(sdk.topic(stream=stream, topic=topic)["id"] for topic in "ab")
+
+    (first, a, b), (second, _, c), (third, *_) = map(create, ("first", "second", "third"))
     streams = {
-        "7": granted("read_stream") | {"topics": {"0": granted("send_messages"), "3": granted("manage_topic")}},
-        "8": {"topics": {"1": granted("read_topic", "poll_messages")}},
-        "9": granted("manage_stream", "manage_topics"),
+        str(first): granted("read_stream") | {"topics": {str(a): granted("send_messages"), str(b): granted("manage_topic")}},
+        str(second): {"topics": {str(c): granted("read_topic", "poll_messages")}},
+        str(third): granted("manage_stream", "manage_topics"),
     }
     sdk.create_user(name="mixed", password=PASSWORD, permissions={"global": granted("read_users"), "streams": streams})
 
@@ -88,11 +95,11 @@ def test_a_change_keeps_all_other_permissions(operator, sdk):
     assert f"  mixed\n{shown}" in listed
     assert [line.strip() for line in shown.splitlines()] == [
         "global: poll_messages",
-        "stream 7: read_stream",
-        "stream 7, topic 0: send_messages",
-        "stream 7, topic 3: manage_topic",
-        "stream 8, topic 1: read_topic,poll_messages",
-        "stream 9: manage_stream,manage_topics",
+        f"stream {first}: read_stream",
+        f"stream {first}, topic {a}: send_messages",
+        f"stream {first}, topic {b}: manage_topic",
+        f"stream {second}, topic {c}: read_topic,poll_messages",
+        f"stream {third}: manage_stream,manage_topics",
     ]
 
 

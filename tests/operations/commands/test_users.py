@@ -200,7 +200,7 @@ def test_a_server_that_does_not_run_is_named(tmp_path):
 @pytest.mark.parametrize(
     "kind",
     [
-        "0.11",
+        "0.12",
         *(pytest.param(kind, marks=pytest.mark.release) for kind in ("0.12.2", "cluster")),
         *(pytest.param(kind, marks=pytest.mark.apache) for kind in ("apache", "apache-cluster")),
     ],

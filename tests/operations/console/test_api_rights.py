@@ -109,7 +109,7 @@ def accepted_logins(server):
 
 
 @pytest.mark.main("embedded")
-@pytest.mark.parametrize("kind", ["embedded", "0.11"])
+@pytest.mark.parametrize("kind", ["embedded", "0.12"])
 def test_each_user_sees_what_the_kafka_port_shows(kind):
     more = {} if kind == "embedded" else {"server_settings": HTTP}
     with serving(kind, SASL_ENABLED="true", **more) as (server, iggy):

@@ -20,7 +20,7 @@ from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
-BACKENDS = ["embedded", "0.11"]
+BACKENDS = ["embedded", "0.12"]
 FAILED = "a client's request failed"
 LARGE = batch([(b"k", bytes(2000))])
 ROOT = f"{ROOT_USER}:{ROOT_PASSWORD}"

@@ -177,7 +177,7 @@ def test_an_idle_page_reads_only_the_partition_that_has_changed(tab, backend):
         assert tab.run("reads.map(read => read.partition)") == ["1"]
 
 
-@pytest.mark.parametrize("kind", ["embedded", "0.11"])
+@pytest.mark.parametrize("kind", ["embedded", "0.12"])
 def test_a_user_finds_nothing_in_a_denied_topic(tab, kind):
     with serving_with_iggy(kind, SASL_ENABLED="true") as (server, iggy):
         kafka = Clients(server, f"{ROOT_USER}:{ROOT_PASSWORD}")

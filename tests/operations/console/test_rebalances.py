@@ -129,7 +129,7 @@ def test_a_noisy_client_or_group_does_not_hide_the_first_line_of_another():
         assert events(api, "crowd", "rebalance") == [(n,) for n in range(91, 101)]
 
 
-@pytest.mark.parametrize("kind", ["embedded", "0.11"])
+@pytest.mark.parametrize("kind", ["embedded", "0.12"])
 def test_reasons_name_no_hidden_topic(kind):
     with serving(kind, SASL_ENABLED="true") as (server, iggy):
         kafka, root = Clients(server, f"{ROOT_USER}:{ROOT_PASSWORD}"), Root(iggy.iggy_address)

@@ -42,7 +42,7 @@ def embedded():
 
 @pytest.fixture(scope="module")
 def bridge():
-    with started("0.11") as both:
+    with started("0.12") as both:
         yield both
 
 

@@ -23,7 +23,7 @@ from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
-BACKENDS = ["embedded", "0.11"]
+BACKENDS = ["embedded", "0.12"]
 SETTINGS = {"AUTO_CREATE_TOPICS": "false", "GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS": 200}
 ROOT = f"{ROOT_USER}:{ROOT_PASSWORD}"
 SUBSCRIPTIONS = cells("Members", 1) + ".flat()"

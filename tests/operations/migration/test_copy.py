@@ -18,7 +18,7 @@ from tests.support.deployment import deployment
 from tests.support.gated import one_in
 from tests.support.migration import PATIENCE_S, Move, Side, lines_with
 from tests.support.peers import HOME, need
-from tests.support.sdk import Client
+from tests.support.sdk import Client, sdk_for
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
@@ -119,7 +119,9 @@ def test_every_kind_of_topic_arrives_with_a_new_librdkafka(move):
 
 def assert_sdk_reads(iggy, topic, partition, records):
     place = {"stream": "kafka", "topic": topic, "partition": partition, "consumer": "judge", "how": "offset"}
-    messages = iggy.poll(**place, value=0, count=len(records) + 1)
+    messages = []
+    while page := iggy.poll(**place, value=len(messages), count=len(records) + 1):  # the Rust SDK polls about 1 MiB
+        messages += page
     assert [one["offset"] for one in messages] == list(range(len(records))), topic
 
     for one, (_, (key, value, _, _)) in zip(messages, records, strict=True):
@@ -134,13 +136,12 @@ def assert_sdk_reads(iggy, topic, partition, records):
 
 
 @pytest.mark.apache
-@pytest.mark.protocol_0_11
 def test_every_kind_of_topic_arrives_in_apaches_iggy_and_its_sdk_reads_it(all_kinds, tmp_path):
     with deployment("apache", tmp_path, **BRIDGE) as one:
         move = all_kinds(Side(one.bootstrap))
         assert_all_arrives(move)
 
-        with contextlib.closing(Client("python-0.11", one.server.iggy_address)) as iggy:
+        with contextlib.closing(Client(sdk_for("apache"), one.server.iggy_address)) as iggy:
             iggy.login(user=ROOT_USER, password=ROOT_PASSWORD)
             for topic, partition in samples.ends(move.source, move.prefix):
                 assert_sdk_reads(iggy, topic, partition, move.source.read(topic)[partition])

@@ -209,7 +209,6 @@ CONTENTS = {
 @pytest.mark.parametrize(
     "kind", [pytest.param("embedded", marks=pytest.mark.release), pytest.param("apache", marks=pytest.mark.apache)]
 )
-@pytest.mark.real_iggy
 def test_a_dry_run_gives_the_space_that_the_target_needs(move_to, kind, content):
     """The estimate leaves compression out, so for the embedded log it is close only with random bytes."""
     move, target = move_to(kind)

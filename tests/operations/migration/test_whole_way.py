@@ -69,10 +69,12 @@ def kafka_consumer(address, count):
         ("embedded", "librdkafka", "rust"),
         pytest.param("embedded", "java", "python", marks=pytest.mark.release("upgrades")),
         pytest.param("embedded", "java", "rust", marks=pytest.mark.release),
-        *(pytest.param("apache", one, "python", marks=pytest.mark.apache) for one in ("java", "librdkafka")),
+        pytest.param("apache", "java", "python", marks=[pytest.mark.apache, pytest.mark.protocol_0_11]),
+        pytest.param("apache", "librdkafka", "python", marks=[pytest.mark.apache, pytest.mark.protocol_0_11]),
+        pytest.param("apache", "java", "rust", marks=[pytest.mark.apache, pytest.mark.protocol_0_12]),
+        pytest.param("apache", "librdkafka", "rust", marks=[pytest.mark.apache, pytest.mark.protocol_0_12]),
     ],
 )
-@pytest.mark.protocol_0_11
 def test_each_key_has_its_records_once_and_in_order(kind, partitioner, language, kafka, deploy, tmp_path):
     target = deploy(kind, iggy=True, GROUP_INITIAL_REBALANCE_DELAY_MS=0)
     shell = Shell(tmp_path, kafka, target, partitioner, language)

@@ -27,6 +27,8 @@ CASES = {
     "IggyUnreachable": {"iggy_reachable": ("1x29 0", "1x25 0x4")},
     "RestartWouldFail": {'restart_blocked{cause="password"}': ("0x24 1x5", "0x15 1x14")},
     "IggyNodeUnusable": {'iggy_node_up{address="a:1"}': ("1x28 0 0", "1x25 0x4")},
+    "PartitionsOffline": {"offline_partitions": ("0x29 1", "0x25 1x4")},
+    "PartitionsUnderReplicated": {"under_replicated_partitions": ("0x26 3x3", "0x20 3x9")},
     "GatewayServesNothing": {"cluster_serving": ("1x29 0", "1x25 0x4")},
     "GroupsWithoutCoordinator": {
         'cluster_slots{state="here",instance="a"}': ("8x30", "8x30"),

@@ -220,7 +220,6 @@ def test_a_client_ca_locks_out_clients_without_a_certificate(network, secrets, a
 
 @pytest.mark.root
 @pytest.mark.parametrize("iggy", ["0.11", pytest.param("apache", marks=pytest.mark.apache)])
-@pytest.mark.real_iggy
 def test_three_gateways_advertise_their_own_addresses_and_survive_a_stop(iggy, network, secrets, authority, tmp_path):
     with deployment(iggy, gateways=0, network=network, iggy_tls=authority) as servers:
         link = {"addresses": [servers.iggy_server.iggy_address], "credentialsSecret": "user", "tls": {"enabled": True, "caSecret": "ca"}}

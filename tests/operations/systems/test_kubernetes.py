@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.release("packages"), pytest.mark.root, pytest.mark.bui
 
 PAGE = "docs/KUBERNETES.md"
 CHART = "contrib/helm/iggy-gateway-kafka"
-RELEASES = ["505e5669", "eb1382ec", "bc2fb807", "18bf62dd"]  # those with a chart, the newest last
+RELEASES = ["505e5669", "eb1382ec", "bc2fb807", "18bf62dd", "efc60b8c"]  # those with a chart, the newest last
 
 
 @pytest.fixture(scope="module")

@@ -79,7 +79,7 @@ def run(tmp_path):
     def one(source, arguments, program="test", **more):
         (tests / "server/test_sample.py").write_text(HEAD + source)
         variables = {"PATH": os.environ["PATH"], "IGGY_SERVER": sys.executable, "TMPDIR": str(tmp_path), **more}
-        variables[VERSION_VARIABLE] = '["0.11.0", "0.9.0"]'  # bridge/apache/test_versions.py asks a server
+        variables[VERSION_VARIABLE] = '["0.12.2", "0.10.0"]'  # so no server is asked
         done = subprocess.run([tmp_path / program, *arguments.split()], env=variables, capture_output=True, text=True)
         print(done.stdout, done.stderr)
         return done, sorted(line.removeprefix("test_") for line in (tmp_path / "log").read_text().splitlines())

@@ -17,7 +17,7 @@ CREATE_GROUP, JOIN_GROUP, LEAVE_GROUP = 139, 148, 149
 
 @pytest.mark.parametrize("authorization", ["gateway", pytest.param("principal", marks=pytest.mark.release)])
 def test_after_hours_a_gateway_disconnects_only_deleted_users(clock, authorization):
-    broker = clock.start("0.11", SASL_ENABLED="true", AUTHORIZATION=authorization, IDLE_TIMEOUT_SECS=-1)
+    broker = clock.start("0.12", SASL_ENABLED="true", AUTHORIZATION=authorization, IDLE_TIMEOUT_SECS=-1)
     admin = clock.enter_context(log_in(broker.bootstrap, ROOT_USER, ROOT_PASSWORD))
     root = Root(clock.iggy.iggy_address)
     assert mktopic(admin, "events") == 0

@@ -16,9 +16,9 @@ EXAMPLES = {
     "ListOffsets": lambda v: {"topics": [{"name": TOPIC, "parts": [{"p": 0, "ts": -1}]}]},
     "Metadata": lambda v: {"topics": [{"name": TOPIC}], "auto": False},
     "FindCoordinator": lambda v: {"key": "group", "keys": ["group"]} if v < 4 else {"keys": ["group"]},
-    "OffsetCommit": lambda v: {"group": "group", "gen": -1, "member": "", "topics": [{"name": TOPIC, "parts": [{"p": 0, "off": 1, "meta": "m"}]}]},
+    "OffsetCommit": lambda v: {"group": "group", "gen": -1, "member": "", "topics": [topic_key(v, 10) | {"parts": [{"p": 0, "off": 1, "meta": "m"}]}]},
     "OffsetFetch": lambda v: (
-        {"groups": [{"group": "group", "topics": [{"name": TOPIC, "parts": [0]}]}]} if v >= 8 else {"group": "group", "topics": [{"name": TOPIC, "parts": [0]}]}
+        {"groups": [{"group": "group", "topics": [topic_key(v, 10) | {"parts": [0]}]}]} if v >= 8 else {"group": "group", "topics": [{"name": TOPIC, "parts": [0]}]}
     ),
     "JoinGroup": lambda v: {"group": "group", "session": 10000, "rebalance": 1000, "member": "none", "ptype": "consumer", "protos": [{"name": "range", "meta": b"m"}]},
     "Heartbeat": lambda v: {"group": "group", "gen": 1, "member": "none"},

@@ -6,7 +6,7 @@ import struct
 import time
 
 from tests.support.permissions import Root
-from tests.support.wire import ident, name, partition_list, tlv, to_partition, topic_header
+from tests.support.wire import ident, name, tlv, to_partition
 
 BY_OFFSET, BY_TIME, FIRST, LAST, NEXT = range(1, 6)
 CREATE_STREAM, CREATE_TOPIC, PURGE_TOPIC, DELETE_SEGMENTS = 128, 132, 135, 138
@@ -48,12 +48,11 @@ class Topic:
         return [message["offset"] for message in self.messages(*poll, **more)]
 
     def described(self):
-        return topic_header(self.client.read(GET_TOPIC, self.place))[0]
+        return self.client.topic(*self.names)
 
     def segments(self):
         """Of partition 0."""
-        body = self.client.read(GET_TOPIC, self.place)
-        return partition_list(body, topic_header(body)[1], 1)[0][0][2]
+        return self.described()["parts"][0].segments
 
     def delete_segments(self, count):
         self.client.call(DELETE_SEGMENTS, self.place + struct.pack("<II", 0, count))

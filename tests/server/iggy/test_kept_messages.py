@@ -23,7 +23,7 @@ def log(deploy):
     return deploy("embedded", iggy=True, RETENTION_CHECK_MS=100)
 
 
-@pytest.fixture(params=["embedded", pytest.param("apache", marks=[pytest.mark.apache, pytest.mark.protocol_0_11])])
+@pytest.fixture(params=["embedded", pytest.param("apache", marks=pytest.mark.apache)])
 def client(request, deploy):
     is_ours = request.param == "embedded"
     server = request.getfixturevalue("log") if is_ours else deploy("apache", server_settings={"cleaner": "200 ms"}).server
@@ -66,6 +66,7 @@ def test_delete_segments_keeps_what_a_consumer_has_not_read(client):  # L-36
     client.store_offset(*topic.names, 0, 3, who=consumer("fast"))
     client.store_offset(*topic.names, 0, 1, who=consumer("slow"))
 
+    wait_until(lambda: topic.segments() >= 5, "closed segments")  # Iggy 0.10 writes them after its response
     topic.delete_segments(100)
     wait_until(lambda: topic.offsets(count=1) == [2], "the deletion of two segments")
     assert topic.offsets(NEXT, who=consumer("slow")) == [2, 3, 4]
@@ -87,6 +88,7 @@ def test_the_log_names_the_consumer_that_keeps_segments_and_kafkas_groups_keep_n
         assert commits(conn, "billing") == {("orders", 0): 0}
 
 
+@pytest.mark.protocol_0_11
 def test_a_purge_deletes_the_stored_offsets(client):  # L-36
     topic, other = Topic(client, "shop", "orders"), Topic(client, "shop", "audit")
     for one in (topic, other):

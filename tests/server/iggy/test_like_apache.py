@@ -7,7 +7,7 @@ import pytest
 
 from tests.support.kwire import Conn, mktopic
 from tests.support.permissions import Root
-from tests.support.sdk import PASSWORD, USER, Client, message, payloads
+from tests.support.sdk import PASSWORD, USER, Client, message, payloads, sdk_for
 from tests.support.wait import wait_until
 from tests.support.wire import ident, name
 
@@ -19,7 +19,9 @@ ORDERS = {"stream": "kafka", "topic": "orders"}
 
 @pytest.fixture(params=["0.11", pytest.param("apache", marks=pytest.mark.apache)])
 def bridge(request, deploy):
-    return deploy(request.param)
+    made = deploy(request.param)
+    made.kind = request.param
+    return made
 
 
 @pytest.fixture
@@ -28,7 +30,6 @@ def client(bridge):
         yield made
 
 
-@pytest.mark.protocol_0_11
 def test_bytes_after_a_body_are_ignored(bridge, client):
     """Iggy's Node SDK appends a number of partitions."""
     with Conn(bridge.bootstrap) as conn:
@@ -38,7 +39,6 @@ def test_bytes_after_a_body_are_ignored(bridge, client):
     assert not client.read(GET_TOPIC, ident("kafka") + ident("orders"))
 
 
-@pytest.mark.protocol_0_11
 def test_the_segment_size_0_is_the_default(client):
     option = b"\2" + struct.pack("<I", 12) + b"segment_size" + b"\x0c" + struct.pack("<IQ", 8, 0)
     client.call(CREATE_TOPIC, ident("kafka") + struct.pack("<I", 1) + name("orders") + option)
@@ -47,10 +47,10 @@ def test_the_segment_size_0_is_the_default(client):
 
 @pytest.fixture
 def members(bridge, client, logs):
-    """Two clients with Apache's Python SDK. The topic orders has two partitions of two messages, and a group."""
+    """Two clients with Apache's SDK. The topic orders has two partitions of two messages, and a group."""
     client.call(CREATE_TOPIC, ident("kafka") + struct.pack("<I", 2) + name("orders"))
     with contextlib.ExitStack() as stack:
-        made = [stack.enter_context(contextlib.closing(Client("python-0.11", bridge.server.iggy_address, f"{logs}/members.err"))) for _ in range(2)]
+        made = [stack.enter_context(contextlib.closing(Client(sdk_for(bridge.kind), bridge.server.iggy_address, f"{logs}/members.err"))) for _ in range(2)]
         for member in made:
             member.login(user=USER, password=PASSWORD)
 
@@ -60,7 +60,7 @@ def members(bridge, client, logs):
         yield made
 
 
-@pytest.mark.protocol_0_11
+@pytest.mark.protocol_0_11  # with 0.12, a partition first installs its owner
 def test_a_new_member_gets_a_partition_when_the_old_one_has_committed_its_messages(members):
     old, new = members
     offset_of_group = {**ORDERS, "partition": 1, "consumer": "g", "kind": 2}

@@ -25,7 +25,7 @@ UNAUTHORIZED, PARTITION_NOT_FOUND, CANNOT_READ_MESSAGE = 41, 3007, 4011
 MINUTE_MS = 60_000
 
 
-@pytest.fixture(params=["embedded", pytest.param("apache", marks=[pytest.mark.apache, pytest.mark.protocol_0_11])])
+@pytest.fixture(params=["embedded", pytest.param("apache", marks=pytest.mark.apache)])
 def deployed(request, deploy):
     return deploy(request.param, iggy=True)
 
@@ -164,6 +164,7 @@ def test_auto_commit_only_advances_and_a_store_may_go_back(client):  # L-62
     assert topic.offsets(NEXT) == [98, 99]
 
 
+@pytest.mark.protocol_0_11  # with 0.12, the client chooses the partition
 def test_balanced_sends_to_two_topics_reach_every_partition(client):
     topics = [Topic(client, "shop", topic, 4) for topic in ("orders", "audit")]
     counts = collections.Counter((topic.names, topic.send([b"x"], BALANCED)) for _ in range(8) for topic in topics)

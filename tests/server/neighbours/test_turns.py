@@ -86,7 +86,7 @@ class RecordedLink(Link):
 
 @pytest.mark.parametrize("kind", ["0.11", APACHE[0]])
 @pytest.mark.parametrize(("send", "place_of"), [(send_produce, to_partition), (send_fetch, maybe_partition)], ids=["writes", "polls"])
-@pytest.mark.protocol_0_11
+@pytest.mark.protocol_0_11("polls")  # with 0.12, one request has all partitions of a topic
 def test_a_request_for_one_partition_overtakes_one_for_hundreds_in_a_session_with_iggy(kind, send, place_of, deploy):
     bridge = deploy(kind, THREADS=1, between=Recorder)
     recorder = bridge.proxy

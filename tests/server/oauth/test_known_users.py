@@ -51,9 +51,8 @@ def start(deploy, keys_file):
     return run
 
 
-@pytest.mark.parametrize("kind", ["0.11", pytest.param("apache", marks=pytest.mark.apache)])
+@pytest.mark.parametrize("kind", ["0.12", pytest.param("apache", marks=pytest.mark.apache)])
 @pytest.mark.parametrize(("down", "up"), [("kill", "start"), ("pause", "resume")])
-@pytest.mark.protocol_0_11
 def test_a_known_user_authenticates_while_iggy_is_away(kind, down, up, start, key):
     bridge, _ = start(kind)
     with connect(bridge.bootstrap) as conn, connect(bridge.bootstrap) as stranger:

@@ -99,7 +99,7 @@ def test_keys_come_by_plain_http_only_from_an_allowed_url(network, deploy, key, 
         outcome(server, key.sign())
 
 
-@pytest.mark.parametrize("kind", ["embedded", "0.11"])
+@pytest.mark.parametrize("kind", ["embedded", "0.12"])
 def test_rules_map_a_namespace_to_one_user_but_not_to_the_superuser(kind, deploy, keys_file, key):
     made = deploy(kind, iggy=True, **oauth_settings(keys_file, PRINCIPAL_MAPPING_RULES=BY_NAMESPACE))
     server, root = made.brokers[0], Root(made.iggy_server.iggy_address)

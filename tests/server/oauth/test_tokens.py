@@ -128,7 +128,7 @@ def test_on_the_log_a_name_without_a_user_has_its_acls(start, key):
 
 
 def test_on_the_bridge_a_name_needs_a_user(start, key):
-    server, _ = start("0.11")
+    server, _ = start("0.12")
     for name in ("nobody", "n" * 60):
         assert "does not exist" in refusal_line(server, key.sign(claims_of(sub=name)), f"{len(name)}-bytes.")
 

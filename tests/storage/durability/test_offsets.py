@@ -81,13 +81,15 @@ def commit_until(bootstrap, seed, numbers, end):
     return committers
 
 
-def check(bootstrap, committers, metadata):
+def check(bootstrap, committers, metadata, in_one_write=True):
+    """Without in_one_write, a commit that was not confirmed can have stored its offset alone (D12-43)."""
     for committer in committers:
         found = fetch_all(bootstrap, committer.group)
         for partition, offset in committer.confirmed.items():
             got, meta = found.get(partition, (-1, ""))
             assert offset <= got <= committer.sent[partition], f"seed {SEED}, {committer.group}-{partition}: confirmed {offset}, sent {committer.sent[partition]}, found {got}"
-            assert meta == (f"{committer.group} {got}" if metadata else ""), f"seed {SEED}"
+            is_half = not in_one_write and got > offset and meta == ""
+            assert is_half or meta == (f"{committer.group} {got}" if metadata else ""), f"seed {SEED}"
 
 
 def test_confirmed_offsets_survive_kill_9():
@@ -117,7 +119,7 @@ def test_confirmed_offsets_survive_the_gateway_and_its_server(generation):
             if bridge.server.process.poll() is not None:
                 bridge.server.start()
             bridge.gateway.start()
-            check(bridge.bootstrap, committers, False)
+            check(bridge.bootstrap, committers, generation != "0.11", in_one_write=False)
 
 
 @pytest.mark.parametrize("generation", GENERATIONS)

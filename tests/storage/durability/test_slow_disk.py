@@ -3,13 +3,13 @@
 
 import pytest
 
-from tests.bridge.standin.raw import Raw, refusal
 from tests.storage.durability.load import PATIENCE_S
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch, mktopic, pparts, produce
 from tests.support.preload import compile_library
 from tests.support.server import ready
 from tests.support.wait import wait_until
+from tests.support.wire import Session, Topic, refusal
 
 THREADS = 16  # for records, and as many for syncs, when THREADS=1
 SYNCED, REQUESTS = 4 * THREADS, 5
@@ -83,7 +83,7 @@ def test_a_server_that_shuts_down_is_not_ready(held, tmp_path):
 def test_the_refusal_of_a_repeated_part_waits_for_the_sync_of_its_first_attempt(held, tmp_path):
     """Polls show the unsynced batch, so a gateway would acknowledge it after the refusal (L-45)."""
     with deployment("embedded", tmp_path, iggy=True) as server:
-        first, second = Raw(server.iggy_address), Raw(server.iggy_address)
+        first, second = Topic(Session(server.iggy_address)), Topic(Session(server.iggy_address))
         first.create(1, [(b"durability", 2, b"persisted")])
         assert first.send(0, sequence=0) == 0
 
@@ -95,7 +95,7 @@ def test_the_refusal_of_a_repeated_part_waits_for_the_sync_of_its_first_attempt(
             retry = second.begin_send(0, sequence=1)
             second.begin_send(0, sequence=3)
             wait_until(lambda: second.poll(0) == [0, 1, 2, 3], "the batch behind the retry")
-            assert retry not in second.replies
+            assert retry not in second.session.replies
         finally:
             held.unlink()
-        assert refusal(second.end, retry) == 92
+        assert refusal(second.session.end, retry) == 92

@@ -35,7 +35,7 @@ print(asyncio.run(read()))
 
 @pytest.mark.parametrize("client", READERS)
 def test_a_python_client_without_further_packages_reads_all_codecs(client, deploy):
-    bridge = deploy("0.11")
+    bridge = deploy("0.12")
     with connect(bridge) as conn:
         for codec in CODECS:
             assert mktopic(conn, codec, 1, {"compression.type": codec}) == 0

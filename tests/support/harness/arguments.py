@@ -25,7 +25,7 @@ def parse(arguments):
         choice.add_argument(f"--{tier}", dest="tier", action="store_const", const=tier, help=text)
     choice.add_argument("--quick", dest="tier", action="store_const", const="main", help="the tests of ./test without an option")
     choice.add_argument("--oldest", action="store_true", help="print the rotating groups and the gates instead, by the age of their last pass")
-    parser.add_argument("--any-version", action="store_true", help="with --apache: only the tests for any version of Iggy")
+    parser.add_argument("--one-node", action="store_true", help="with --apache: only the tests with one node of Iggy")
     parser.add_argument("--list", action="store_true", help="print the names of the tests instead")
     parser.add_argument("--seed", type=int, help="repeats the choices of a test that has printed this seed")
     parser.add_argument("--minutes", type=float, help="the time of --long, also within the group faults, or of apache.cluster.faults")
@@ -38,8 +38,8 @@ def parse(arguments):
             words[at] = f"--minutes={words[at]}"
     options = parser.parse_intermixed_args(words)
 
-    if options.any_version and options.tier != "apache":
-        parser.error("--any-version needs --apache")
+    if options.one_node and options.tier != "apache":
+        parser.error("--one-node needs --apache")
     if options.oldest and options.names:
         parser.error("--oldest takes no NAME")
     if options.minutes is not None and not 0 < options.minutes < 1e6:

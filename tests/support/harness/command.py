@@ -109,8 +109,8 @@ def pytest_command(tier, part, patterns, tests, phase, options):
 
     values = {"part": part, "seed": options.seed, "minutes": options.minutes}
     command += [f"--{key}={value}" for key, value in values.items() if value is not None]
-    if options.any_version:
-        command += ["--any-version"]
+    if options.one_node:
+        command += ["--one-node"]
 
     timeout = TIMEOUT_SECONDS.get(phase) or TIMEOUT_SECONDS.get(tier)
     if tier == "long" or (tier == "apache" and options.minutes):
@@ -193,14 +193,14 @@ def main(scratch):
     if options.list:
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # the reader may stop early
         for (_, part), (_, tests) in steps.items():
-            listed = [one for one in tests.items() if not (options.any_version and versions.reason_against(one[0], True))]
+            listed = [one for one in tests.items() if not (options.one_node and versions.has_three_nodes(one[0]))]
             print("\n".join(f"{part + ': ' if part else ''}{tiers.name(*test)}" for test in listed))
         return 0
 
     not_run = ""
     if ("apache", None) in steps:
         find_iggy_server()
-        not_run = versions.leave_out(steps["apache", None][1], options.any_version)
+        not_run = versions.leave_out(steps["apache", None][1], options.one_node)
 
     with costs.phase("installation"):
         not_run += wheels.leave_out(steps)

@@ -20,7 +20,7 @@ def pytest_addoption(parser):
     add("--tier", type=lambda name: "main" if name == "quick" else name, choices=tiers.TIERS, default="all", help="default: all")
     add("--part", help="only this part of the tier release")
     add("--name", action="append", default=[], help="only tests whose name or path has this regular expression")
-    add("--any-version", action="store_true", help="only the tests of the tier apache that run on any version")
+    add("--one-node", action="store_true", help="only the tests of the tier apache that have one node of Iggy")
     add("--phase", choices=schedule.PHASES, help="only the tests that ./test runs in this phase")
     add("--workers", type=int, default=1, help="the number of workers that share the time budget")
     add("--seed", type=int, help="repeats the choices of a test that has printed this seed")
@@ -69,7 +69,7 @@ def pytest_collection_modifyitems(config, items):
     options = config.option
     for item in items:
         found = tiers.selected(item, options.tier, options.part, options.name)
-        if found and options.tier == "apache" and versions.reason_against(item, options.any_version):
+        if found and options.tier == "apache" and versions.reason_against(item, options.one_node):
             continue
         if found and not wheels.is_left_out(item, options.tier):
             item.stash[RUN] = found[0]
@@ -108,8 +108,7 @@ def pytest_runtest_setup(item):
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item, nextitem):
     """A client that nobody has closed must not connect to the servers of the next file."""
-    with versions.guarded(item):
-        result = yield
+    result = yield
     if nextitem and nextitem.path != item.path:
         gc.collect()
     return result

@@ -5,6 +5,7 @@
  * The caller's loop does not touch a call or its arena until the call is done.
  */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "backend/iggy/commits/commits_impl.h"
 #include "backend/iggy/groups/group_offsets.h"
@@ -14,6 +15,9 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "net/loop.h"
+
+/* A repeated commit that is written renews its offsets for this time, in which repetitions are not written. */
+constexpr int64_t RENEWAL_MS = (int64_t)10 * 60 * 1000;
 
 struct commits_job {
     struct commits *commits;
@@ -38,9 +42,11 @@ struct commits_job {
     uint64_t sweeps_before; /* the sweeps that began before this call */
     int64_t added_bytes;    /* by a commit: needed until it is served, then promised */
     bool is_prepared;
+    bool overrides; /* it writes a held offset */
     struct parts_lookup lookup;
     struct listing_lookup topics;
     struct entries_edit edit;
+    struct topic_metadata *found[]; /* for each part: a counted reference, or NULL */
 };
 
 static void job_complete(const struct commits_job *job, enum status st) {
@@ -53,6 +59,8 @@ static void job_complete(const struct commits_job *job, enum status st) {
 static void job_end(struct commits_job *job, enum status st) {
     list_remove(&job->link);
     listing_unref(job->topics.listing);
+    for (int32_t i = 0; i < job->parts_count; i++)
+        metadata_unref(job->found[i]);
     edit_release(&job->edit);
     job_complete(job, st);
     mem_free(job);
@@ -148,8 +156,9 @@ static void job_prepare(struct commits_job *job) {
                                         .part_bytes = job->part_bytes,
                                         .parts_count = job->parts_count,
                                         .use = job->use,
-                                        .newer_than_ms = job->begun_ms - METADATA_FRESH_MS,
-                                        .deadline_ms = job->deadline_ms};
+                                        .id_age_ms_max = METADATA_FRESH_MS,
+                                        .deadline_ms = job->deadline_ms,
+                                        .topics = job->found};
     parts_look_up(job->commits->loop, &job->lookup, job_on_parts);
 }
 
@@ -187,7 +196,8 @@ static void job_begin(struct op *op) {
 }
 
 static void job_submit(struct backend *b, const struct commits_job *plan) {
-    struct commits_job *job = mem_take(sizeof *job);
+    struct commits_job *job =
+        mem_take_zeroed(1, sizeof *job + (size_t)plan->parts_count * sizeof job->found[0]);
     op_start(plan->call, NULL);
     if (!job) {
         job_complete(plan, ST_NO_MEMORY);
@@ -212,12 +222,30 @@ static enum status job_refuse(const struct commits_job *job) {
     return ST_POLICY;
 }
 
+static void commit_end_override(const struct commits_job *job, enum status st) {
+    const struct backend_commit_part *parts = job->parts;
+    assert(job->slot->overriding_count > 0);
+    job->slot->overriding_count--;
+
+    for (int32_t i = 0; !st && job->tenure == job->slot->tenure && i < job->parts_count; i++)
+        if (!parts[i].status)
+            held_release(job->slot, job->group,
+                         (struct entry_key){ENTRY_OFFSET, parts[i].id, parts[i].partition});
+}
+
 static void job_on_written(struct op *op) {
     struct commits_job *job = container_of(op, struct commits_job, edit.op);
+    if (job->overrides)
+        commit_end_override(job, op->status);
     if (job->edit.count > 0 && job->tenure == job->slot->tenure)
         mirror_touch(job->commits, job->group);
 
     struct commits_slot *s = job->slot;
+    if (op->status)
+        s->failed_ms = clock_ms();
+    else if (job->edit.count > 0)
+        s->confirmed_ms = job->begun_ms;
+
     const bool has_added = job->added_bytes > 0;
     room_written(&s->room, job->added_bytes);
     job_end(job, op->status == ST_POLICY ? job_refuse(job) : op->status);
@@ -262,22 +290,29 @@ static void expiry_serve(struct commits_job *job) {
         const struct entry_key key = {ENTRY_OFFSET, call->parts[i].id, call->parts[i].partition};
         struct commit_entry e;
         if (!call->parts[i].status && entries_get(job->commits->log, job->group, key, &e) &&
-            e.logged.wall_ms <= until_wall_ms)
+            e.logged.wall_ms <= until_wall_ms && !held_has(job->slot, job->group, key))
             edit_delete(&job->edit, key);
     }
     call->deleted_count = job->edit.count;
     job_write(job);
 }
 
-static struct commit_entry part_entry(const struct backend_commit_part *part, int64_t wall_ms) {
+/* A part may have only the id of its topic, and the log also stores the name. */
+static struct commit_entry part_entry(const struct commits_job *job, int32_t index, int64_t wall_ms) {
+    const struct backend_commit_part *part = (const struct backend_commit_part *)job->parts + index;
+    assert(!part->status && job->found[index]);
     return (struct commit_entry){
         .key = {ENTRY_OFFSET, part->id, part->partition},
-        .logged = {part->offset, wall_ms, part->leader_epoch, part->topic, part->metadata}};
+        .logged = {part->offset, wall_ms, part->leader_epoch, job->found[index]->name, part->metadata}};
 }
 
-static int64_t part_room_needed(const struct commits_job *job, const struct backend_commit_part *part) {
-    const struct commit_entry e = part_entry(part, 0);
-    return part->status || part->offset < 0 ? 0 : room_needed(job->commits, job->group, &e);
+static int64_t part_room_needed(const struct commits_job *job, int32_t index) {
+    const struct backend_commit_part *part = (const struct backend_commit_part *)job->parts + index;
+    if (part->status || part->offset < 0)
+        return 0;
+
+    const struct commit_entry e = part_entry(job, index, 0);
+    return room_needed(job->commits, job->group, &e);
 }
 
 /*
@@ -289,7 +324,7 @@ static bool commit_waits(struct commits_job *job) {
     struct commits_slot *s = job->slot;
     job->added_bytes = 0;
     for (int32_t i = 0; i < call->parts_count; i++)
-        job->added_bytes += part_room_needed(job, &call->parts[i]);
+        job->added_bytes += part_room_needed(job, i);
 
     if (room_has(job->commits, s, job->added_bytes))
         return false;
@@ -310,32 +345,86 @@ static void commit_take_room(struct commits_job *job) {
 
     for (int32_t i = 0; i < call->parts_count; i++) {
         struct backend_commit_part *part = &call->parts[i];
-        const int64_t bytes = part_room_needed(job, part);
+        const int64_t bytes = part_room_needed(job, i);
         if (!room_has(job->commits, job->slot, bytes)) {
             part->status = job_refuse(job);
             room_refuse(&job->slot->room);
         } else if (bytes > 0) {
             room_promise(&job->slot->room, bytes);
             job->added_bytes += bytes;
-            sweep_note_topic(job->slot, &part->id, part->topic);
+            sweep_note_topic(job->slot, &part->id, job->found[i]->name);
         }
     }
     job->commits->added_ms = clock_ms();
 }
 
+/* The earliest start of an age among the offsets. -1: the commit changes the log, or shortens a retention. */
+static int64_t commit_repeated_wall_ms(const struct commits_job *job, int64_t wall_ms) {
+    const struct backend_commit *call = container_of(job->call, struct backend_commit, op);
+    int64_t earliest_ms = INT64_MAX;
+
+    for (int32_t i = 0; i < call->parts_count; i++) {
+        const struct backend_commit_part *part = &call->parts[i];
+        if (part->status)
+            continue;
+
+        const struct entry_key key = {ENTRY_OFFSET, part->id, part->partition};
+        struct commit_entry e;
+        if (!entries_get(job->commits->log, job->group, key, &e) || e.logged.offset != part->offset ||
+            e.logged.leader_epoch != part->leader_epoch || !str_equal(e.logged.topic, job->found[i]->name) ||
+            !str_equal(e.logged.metadata, part->metadata) || e.logged.wall_ms > wall_ms + RENEWAL_MS ||
+            held_has(job->slot, job->group, key))
+            return -1;
+        earliest_ms = MIN(earliest_ms, e.logged.wall_ms);
+    }
+    return earliest_ms;
+}
+
+/*
+ * Whether Iggy has what the table shows of the group, and no earlier write can change it. A confirmed write
+ * settles those before it, and shows whether a restart of Iggy has lost the end of the log.
+ */
+static bool group_is_settled(const struct commits_job *job) {
+    const struct commits_slot *s = job->slot;
+    const int64_t troubled_ms = iggy_cluster_troubled_ms(job->commits->loop->bridge->settings.cluster);
+    return s->confirmed_ms > MAX(s->failed_ms, troubled_ms) && !group_is_being_written(s, job->group);
+}
+
+/* The commit is later than the value that the import could not read, also for the slot's next owner. */
+static void commit_override(struct commits_job *job, struct entry_key key) {
+    struct mirror_note note = entries_note(job->commits->log, job->group, key);
+    note_override(&note, clock_wall_ms());
+    edit_note(&job->edit, key, &note);
+
+    job->slot->overriding_count += !job->overrides;
+    job->overrides = true;
+}
+
 static void commit_serve(struct commits_job *job) {
     struct backend_commit *call = container_of(job->call, struct backend_commit, op);
     int64_t wall_ms = clock_wall_ms() + call->keep_longer_ms;
+    const int64_t repeated_wall_ms = commit_repeated_wall_ms(job, wall_ms);
+    if (repeated_wall_ms > wall_ms && group_is_settled(job)) { /* D12-41 */
+        job_end(job, ST_OK);
+        return;
+    }
+
+    wall_ms += repeated_wall_ms >= 0 ? RENEWAL_MS : 0;
     edit_init(&job->edit, job->tenure, job->group);
     if (job->added_bytes > 0)
         commit_take_room(job);
 
     for (int32_t i = 0; i < call->parts_count; i++) {
-        const struct commit_entry e = part_entry(&call->parts[i], wall_ms);
-        if (!call->parts[i].status && e.logged.offset < 0)
+        if (call->parts[i].status)
+            continue;
+
+        const struct commit_entry e = part_entry(job, i, wall_ms);
+        if (e.logged.offset < 0)
             edit_delete(&job->edit, e.key);
-        else if (!call->parts[i].status)
+        else
             edit_set(&job->edit, &e);
+        if (held_has(job->slot, job->group, e.key))
+            commit_override(job, e.key);
     }
     job_write(job);
 }
@@ -359,6 +448,11 @@ static void deletion_add(void *edit, struct str group, const struct commit_entry
 }
 
 static void deletion_serve(struct commits_job *job) {
+    if (held_has_group(job->slot, job->group)) { /* the next import could bring offsets back */
+        job_end(job, ST_UNAVAILABLE);
+        return;
+    }
+
     edit_init(&job->edit, job->tenure, job->group);
     entries_of_group(job->commits->log, job->group, deletion_add, &job->edit);
     if (job->edit.count == 0 && !job->edit.status)
@@ -383,8 +477,10 @@ static void named_serve(struct commits_job *job) {
         struct backend_committed_part *part = &call->parts[i];
         const struct entry_key key = {ENTRY_OFFSET, part->id, part->partition};
         struct commit_entry e;
-        if (part->status == ST_NOT_FOUND || part->status == ST_UNKNOWN_ID)
+        if (part->status == ST_NOT_FOUND)
             part->status = ST_OK; /* D12-12 */
+        else if (!part->status && held_has(job->slot, job->group, key))
+            part->status = ST_UNAVAILABLE;
         else if (!part->status && entries_get(job->commits->log, job->group, key, &e))
             part->status = part_fill(part, &e.logged, call->arena);
     }
@@ -428,6 +524,8 @@ static void group_read_all(const struct commits_job *job, struct backend_committ
     int32_t room = entries_count_offsets(log, out->group);
     out->parts = arena_take_array(out->arena, struct backend_committed_part, room);
     out->status = out->parts ? ST_OK : ST_NO_MEMORY;
+    if (held_has_group(commits_slot_of(job->commits, out->group), out->group))
+        out->status = ST_UNAVAILABLE; /* D12-13 */
     entries_of_group(log, out->group, reading_add, &reading);
     assert(out->parts_count <= room);
 
@@ -466,28 +564,33 @@ void commits_committed_op(struct backend *b, struct backend_committed *call) {
 bool commits_group_has_offsets(struct backend *b, struct str group) {
     struct commits *c = bridge_of(b)->commits;
     return loop_current() != c->loop->loop || commits_slot_of(c, group)->state != COMMITS_READY ||
-           entries_count_offsets(c->log, group) > 0;
+           entries_count_offsets(c->log, group) > 0 || held_has_group(commits_slot_of(c, group), group);
 }
 
 /* ---- the list of groups ---- */
 
 struct commits_names {
+    const struct commits_slot *slot; /* of the entries that are visited */
     const struct listing *topics;
-    struct str *all; /* owned; the texts belong to the log */
+    struct str *all; /* owned; the texts are borrowed */
     int32_t count, room;
     bool no_memory;
 };
 
-static void names_add(void *user, struct str group, const struct commit_entry *e) {
-    struct commits_names *n = user;
-    bool is_listed = n->count > 0 && str_equal(n->all[n->count - 1], group);
-    if (is_listed || e->key.kind != ENTRY_OFFSET || !entry_listed_topic(e, n->topics))
-        return;
-
+static void names_put(struct commits_names *n, struct str group) {
     if (MEM_RESERVE(n->all, n->room, n->count + 1))
         n->all[n->count++] = group;
     else
         n->no_memory = true;
+}
+
+/* list_serve adds the groups with held offsets, of which the log may have no entry. */
+static void names_add(void *user, struct str group, const struct commit_entry *e) {
+    struct commits_names *n = user;
+    bool is_listed = n->count > 0 && str_equal(n->all[n->count - 1], group);
+    if (!is_listed && e->key.kind == ENTRY_OFFSET && entry_listed_topic(e, n->topics) &&
+        !held_has_group(n->slot, group))
+        names_put(n, group);
 }
 
 static enum status list_fill(const struct commits_job *job, const struct commits_names *names) {
@@ -519,12 +622,25 @@ static void list_serve(struct commits_job *job) {
     struct commits_names names = {.topics = job->topics.listing};
     const struct backend_groups *call = container_of(job->call, struct backend_groups, op);
 
-    for (int32_t i = 0; i < call->wanted_count; i++)
-        if (commits_slot_of(job->commits, call->wanted[i])->state == COMMITS_READY)
-            entries_of_group(c->log, call->wanted[i], names_add, &names);
-    for (int32_t i = 0; !call->wanted && i < CLUSTER_SLOTS; i++)
-        if (c->slots[i].state == COMMITS_READY)
-            entries_of_slot(c->log, i, names_add, &names);
+    for (int32_t i = 0; i < call->wanted_count; i++) {
+        names.slot = commits_slot_of(job->commits, call->wanted[i]);
+        if (names.slot->state != COMMITS_READY)
+            continue;
+
+        entries_of_group(c->log, call->wanted[i], names_add, &names);
+        if (held_has_group(names.slot, call->wanted[i]))
+            names_put(&names, call->wanted[i]);
+    }
+
+    for (int32_t i = 0; !call->wanted && i < CLUSTER_SLOTS; i++) {
+        names.slot = &c->slots[i];
+        if (names.slot->state != COMMITS_READY)
+            continue;
+
+        entries_of_slot(c->log, i, names_add, &names);
+        for (size_t g = 0; g < names.slot->held.count; g++)
+            names_put(&names, held_name(names.slot, g));
+    }
 
     job_end(job, list_fill(job, &names));
     mem_free(names.all);

@@ -100,6 +100,8 @@ static void slot_on_lost(struct cluster_log_hooks *hooks, int32_t slot) {
 
     s->state = COMMITS_ELSEWHERE;
     s->tenure = 0;
+    s->lacks_era = false;
+    held_drop(s);
     mirror_drop(c, s);
     sweep_drop(s);
     commits_run_calls(c);
@@ -162,6 +164,7 @@ enum status commits_new(struct cluster_log *log, struct commits **out) {
 
 void commits_free(struct commits *c) {
     for (int32_t i = 0; c && i < CLUSTER_SLOTS; i++) {
+        held_drop(&c->slots[i]);
         mirror_drop(c, &c->slots[i]);
         sweep_drop(&c->slots[i]);
     }

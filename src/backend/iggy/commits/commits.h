@@ -8,6 +8,7 @@
  *   sweep.c        deletes the offsets of deleted topics
  *   mirror.c       copies changes from the log to the mirror
  *   import.c       copies changes from the mirror to the log, after all gateways were down
+ *   held.c         the offsets that an import could not read yet
  *   mirror_note.c  the rule that decides between the two
  *   edit.c         reads and writes the entries of entries.c
  */

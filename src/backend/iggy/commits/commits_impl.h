@@ -34,10 +34,17 @@ struct commits_slot {
     /* calls.c: calls that have not had their turn, in order; and those whose write has begun */
     struct link waiting, writing;
     struct commits_room room;
+    int64_t confirmed_ms; /* when the last call began whose write was confirmed */
+    int64_t failed_ms;    /* when the write of a call last failed; it may still count */
 
     /* commits.c: writes of ENTRY_EMPTIED that are in flight, and when the last one failed (0: never) */
     int32_t emptying_count;
     int64_t emptying_failed_wall_ms;
+
+    /* held.c, import.c */
+    struct sorted held;       /* groups with held offsets, by name; owned */
+    bool lacks_era;           /* it is open, and its import is not complete */
+    int32_t overriding_count; /* commits of held offsets that are being written */
 
     /* sweep.c */
     struct sorted topics;   /* that have offsets here, by id; owned */
@@ -49,6 +56,12 @@ struct commits_slot {
     struct sorted behind;
     struct link due;
     size_t parked_count; /* groups that are behind, and are not retried by time */
+};
+
+/* The imports of closed slots, or those of held offsets. Neither kind waits for the other. */
+struct import_lane {
+    bool is_running;
+    int64_t after_ms;
 };
 
 struct commits {
@@ -67,8 +80,7 @@ struct commits {
     struct link lists; /* calls.c: lists of groups that wait for an import */
     int64_t added_ms;  /* when a partition last got the first offset of a group */
 
-    bool is_importing; /* import.c */
-    int64_t import_after_ms;
+    struct import_lane first_imports, later_imports; /* import.c */
 
     int32_t rounds_count, allowance, next_slot; /* mirror.c; allowance: offsets in this tick */
     int32_t extra_rounds;                       /* that may run beyond MIRROR_ROUNDS_MIN */
@@ -130,8 +142,33 @@ void sweep_drop(struct commits_slot *s);
 /* Whether all gateways were down since the slot was last compared with the mirror. */
 bool import_is_needed(const struct commits *c, const struct commits_slot *s);
 
-/* Begins to import the slots with COMMITS_IMPORTING, unless an import runs or has just failed. */
+/* Begins to import the slots with COMMITS_IMPORTING, and held offsets, unless that runs or has just failed. */
 void import_run(struct commits *c);
+
+/* ---- held.c. The kind of a key is ignored ---- */
+
+/* A set of offsets of one group: all with is_whole, else none. Copies the name. NULL: no memory. */
+struct held_group *held_group_new(struct str name, bool is_whole) MUST_USE;
+void held_group_free(struct held_group *g); /* takes NULL */
+
+/* Adds an offset to the set, or removes it. ST_NO_MEMORY: the set is unchanged. */
+enum status held_group_set(struct held_group *g, struct entry_key key, bool is_held) MUST_USE;
+
+/* Before the slot opens, once for each group: holds these offsets. Takes g, also with ST_NO_MEMORY. */
+enum status held_add(struct commits_slot *s, struct held_group *g) MUST_USE;
+
+/* Releases the offsets of the group that are not in g, which is not whole. Takes g. False: none. */
+bool held_narrow(struct commits_slot *s, struct held_group *g);
+
+/* Without memory, the offset stays held until an import has read it. */
+void held_release(struct commits_slot *s, struct str group, struct entry_key key);
+void held_drop(struct commits_slot *s); /* releases all */
+
+bool held_has(const struct commits_slot *s, struct str group, struct entry_key key);
+bool held_has_group(const struct commits_slot *s, struct str group); /* any of its offsets */
+
+/* Of a group in s->held; borrowed until that changes. */
+struct str held_name(const struct commits_slot *s, size_t index);
 
 /* ---- mirror.c ---- */
 

@@ -5,6 +5,7 @@
  *     -> [no offset is left: delete the group in the mirror] -> confirm the values in the log -> round_end
  */
 #include "backend/iggy/commits/commits_impl.h"
+#include "backend/iggy/groups/external_offsets.h"
 #include "backend/iggy/groups/group_offsets.h"
 #include "base/clock.h"
 #include "base/logging.h"
@@ -17,6 +18,7 @@
 #define MIRROR_ROUNDS_MAX         32
 #define MIRROR_SLOW_MS            100
 #define ROUND_WRITE_MS            4000 /* from the start of a round; no offset is sent later */
+#define OFFLINE_MS                8000 /* a partition that fails for longer than an election is offline */
 
 struct mirror_group {
     struct str name;  /* first, for compare_str */
@@ -24,8 +26,9 @@ struct mirror_group {
     bool is_parked;
     bool has_failed; /* in its last round; then due_ms holds also in a flush */
     int64_t due_ms;
-    bool is_touched; /* since the last round began */
-    bool repairs;    /* for note_is_due */
+    int64_t failing_ms; /* since then a partition has been unavailable in each round; 0: none was */
+    bool is_touched;    /* since the last round began */
+    bool repairs;       /* for note_is_due */
     char text[];
 };
 
@@ -37,9 +40,10 @@ struct mirror_round {
     struct entries_edit announce, confirm;
     struct backend_commit write; /* its parts are owned */
     int32_t parts_room;
-    int64_t sent_ms; /* when `write` began */
+    int64_t begun_ms, sent_ms; /* when the round began, and its `write` */
     struct backend_groups wipe;
     enum status problem;
+    bool skips_held; /* an offset is due, but held */
 };
 
 /* ---- groups that are behind ---- */
@@ -119,6 +123,19 @@ static bool round_is_current(const struct mirror_round *r) {
     return r->slot->tenure == r->tenure;
 }
 
+/* Whether the round has failed because a partition is offline, so that a flush would wait in vain. */
+static bool round_meets_outage(const struct mirror_round *r, enum status st) {
+    struct mirror_group *g = r->group;
+    if (st != r->problem || (st != ST_UNAVAILABLE && st != ST_TIMED_OUT) ||
+        !external_offsets_supported(r->commits->loop, g->name)) {
+        g->failing_ms = 0;
+        return false;
+    }
+
+    g->failing_ms = g->failing_ms ? g->failing_ms : r->begun_ms;
+    return clock_ms() - g->failing_ms >= OFFLINE_MS;
+}
+
 static void round_end(struct mirror_round *r, enum status st) {
     struct commits *c = r->commits;
     struct commits_slot *s = r->slot;
@@ -127,8 +144,14 @@ static void round_end(struct mirror_round *r, enum status st) {
         log_line_limited(LOG_WARN, "cluster", "offsets are in the log, but cannot be mirrored yet",
                          LSTR("group", g->name), LTEXT("cause", status_text(st)));
 
-    /* After a refusal, only the next scan or commit retries. */
-    if (g && !g->is_touched && (st == ST_POLICY || st == ST_DENIED)) {
+    /* Only the next scan or commit retries a parked group. */
+    const bool is_given_up = g && round_meets_outage(r, st) && s->state == COMMITS_FLUSHING;
+    if (is_given_up)
+        log_line_limited(LOG_WARN, "cluster", "the stop does not wait for the mirror: a partition is offline",
+                         LSTR("group", g->name));
+
+    const bool parks = is_given_up || st == ST_POLICY || st == ST_DENIED || (!st && r->skips_held);
+    if (g && !g->is_touched && parks) {
         g->is_parked = true;
         s->parked_count++;
     } else if (g && (st || g->is_touched)) {
@@ -201,7 +224,8 @@ static void round_on_written(struct op *op) {
 
     /* Iggy keeps a group without offsets, and a gateway without CLUSTER would list that group. */
     bool has_deleted_all = !r->problem && !r->group->is_touched && r->write.parts[0].offset == NO_OFFSET &&
-                           entries_count_offsets(c->log, r->write.group) == 0;
+                           entries_count_offsets(c->log, r->write.group) == 0 &&
+                           !held_has_group(r->slot, r->write.group);
     if (!has_deleted_all) {
         edit_start(&r->confirm, c->log, clock_ms() + CALL_MS, round_on_confirmed);
         return;
@@ -229,6 +253,10 @@ static void round_add(void *user, struct str group, const struct commit_entry *e
     struct backend_commit *w = &r->write;
     if (!entry_is_due(r->commits, group, e, r->group->repairs))
         return;
+    if (held_has(r->slot, group, e->key)) {
+        r->skips_held = true;
+        return;
+    }
     if (!MEM_RESERVE(w->parts, r->parts_room, w->parts_count + 1)) {
         r->announce.status = ST_NO_MEMORY;
         return;
@@ -257,7 +285,7 @@ static bool round_start(struct commits *c, struct commits_slot *s, int64_t now_m
     struct mirror_round *r = mem_take(sizeof *r);
     if (!r)
         return false;
-    *r = (struct mirror_round){.commits = c, .slot = s, .tenure = s->tenure, .group = g};
+    *r = (struct mirror_round){.commits = c, .slot = s, .tenure = s->tenure, .group = g, .begun_ms = now_ms};
     edit_init(&r->announce, s->tenure, g->name);
     entries_of_group(c->log, g->name, round_add, r);
     r->write.group = r->announce.group;

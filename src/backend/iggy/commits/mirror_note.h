@@ -45,6 +45,13 @@ void note_announce(struct mirror_note *n, int64_t value, int64_t wall_ms);
 /* The mirror has confirmed the announced write. */
 void note_confirm(struct mirror_note *n, int64_t wall_ms);
 
+/*
+ * The log gets an offset while the mirror cannot be read. Until the next confirmed write, no value of the mirror
+ * replaces it. The note stores that as a doubt about all offsets, with NO_OFFSET as the settled value.
+ */
+void note_override(struct mirror_note *n, int64_t wall_ms);
+bool note_overrides(const struct mirror_note *n);
+
 /* Whether a write of this value was never confirmed, and so may arrive at any time. */
 bool note_doubts(const struct mirror_note *n, int64_t value);
 

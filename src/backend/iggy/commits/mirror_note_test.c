@@ -128,3 +128,35 @@ TEST(a_time_in_the_future_hides_no_commit_from_the_import) {
     n = ahead;
     CHECK_EQ(note_import(&n, 10, 50, OFF_MS, NOW_MS), 50);
 }
+
+TEST(an_override_beats_any_value_of_the_mirror_until_a_write_is_confirmed) {
+    const int64_t values[] = {NO_OFFSET, 0, 5, 99, INT64_MAX};
+    for (size_t i = 0; i < COUNT_OF(values); i++) {
+        struct mirror_note note = {.settled = 5, .announced = NO_WRITE};
+        note_override(&note, 0);
+        CHECK(note_is_due(&note, NO_OFFSET, false));
+        note_announce(&note, 7, 0);
+
+        struct mirror_note imported = note;
+        CHECK_EQ(note_import(&imported, 7, values[i], INT64_MAX, 0), 7);
+
+        note_confirm(&note, 0);
+        CHECK(!note_is_due(&note, 7, true));
+        CHECK_EQ(note_import(&note, 7, values[i], INT64_MAX, 0), values[i]);
+    }
+}
+
+TEST(doubts_from_before_and_during_an_override_outlast_it) {
+    struct mirror_note note = NOTE_BLANK;
+    for (int64_t value = 10; value <= 80; value += 10) {
+        if (value == 60)
+            note_override(&note, 0);
+        note_announce(&note, value, 0);
+    }
+    CHECK(note_overrides(&note));
+    note_confirm(&note, 0);
+
+    for (int64_t value = 10; value < 80; value += 10)
+        CHECK(note_doubts(&note, value));
+    CHECK(!note_doubts(&note, 9) && !note_doubts(&note, 81));
+}

@@ -45,7 +45,7 @@ static inline bool protocol_always_has_durability(uint32_t version) {
 }
 
 /*
- * A kill cuts a replica back to its last sync, so only durability=persisted or other replicas protect a record.
+ * A kill cuts a replica back to its last sync, so only durability=persisted protects a record if all are killed.
  * Otherwise a replica keeps what it has written to its files.
  */
 static inline bool protocol_loses_unsynced(uint32_t version) {
@@ -60,6 +60,11 @@ static inline bool protocol_restores_persisted_end(uint32_t version) {
 /* The primary of a partition answers its polls. Otherwise a replica may answer, which can lag. */
 static inline bool protocol_polls_at_primary(uint32_t version) {
     return version >= IGGY_0_12_0;
+}
+
+/* GetTopic lists the members of each partition, and those that are in sync. */
+static inline bool protocol_has_in_sync(uint32_t version) {
+    return version >= IGGY_0_12_2;
 }
 
 /* FetchMessages reads several partitions at once, and can wait at the server. */

@@ -10,8 +10,9 @@
  *   fetch/        Fetch and ListOffsets
  *   groups/       committed offsets in Iggy's groups, or in a topic
  *   settings/     Kafka's settings of topics and groups, in a log of their own
+ *   locks/        which gateway serves a group (without CLUSTER=on)
  *   pages/        the page cache, and the reads that consumers share
- *   topic_log/    a table in an Iggy topic, for the offsets and the settings
+ *   topic_log/    a table in an Iggy topic, for the offsets, the settings and the locks
  *   cluster/      the log of groups and gateways (CLUSTER=on)
  *   metadata/     cached topics, listings, lookups, and the ends of partitions
  *   core/         loops, requests, polls, sends, and the abilities of each protocol version
@@ -38,7 +39,9 @@ struct commits;
 struct ends;
 struct feed;
 struct fetch_loop;
+struct group_indexer;
 struct group_renewal;
+struct last_commits;
 struct listings;
 struct external_offsets;
 struct offsets_topic;
@@ -46,11 +49,13 @@ struct other_streams;
 struct page_cache;
 struct page_loop;
 struct producers;
+struct replica_watch;
 struct seen_producers;
 struct metadata_cache;
 struct settings_log;
 struct shared_listing;
 struct stream_room;
+struct topic_names;
 struct turns;
 
 struct bridge {
@@ -73,11 +78,14 @@ struct bridge {
     struct commits *commits;               /* owned; commits/commits.h. NULL without CLUSTER=on */
     struct settings_log *settings_log;     /* owned; settings/settings_log.h */
     struct stream_room *stream_room;       /* owned; metadata/stream_room.h */
+    struct replica_watch *replica_watch;   /* owned; metadata/replica_watch.h */
     struct turns *turns;                   /* owned; topics/turns.h */
     struct group_renewal *group_renewal;   /* owned; settings/group_settings.h */
     struct offsets_topic *offsets_topic;   /* owned; groups/offsets_topic.h */
+    struct last_commits *last_commits;     /* owned; groups/last_commits.h */
     struct other_streams *other_streams;   /* owned; metadata/other_streams.h */
     struct shared_listing *shared_listing; /* owned; metadata/shared_listing.h */
+    struct topic_names *topic_names;       /* owned; metadata/topic_names.h */
     _Atomic int32_t waits_count;           /* requests of all loops that wait at the server for messages */
     struct bridge_loop *per_loop;          /* owned; settings.loops_count of them */
     struct loop_call closed;               /* ended by each loop that has closed its connections */
@@ -102,7 +110,9 @@ struct bridge_loop {
     struct listings *listings;                 /* listing.h: lists of all topics */
     struct feed *feed;                         /* feed.h: whether topics have changed */
     struct external_offsets *external_offsets; /* external_offsets.h */
+    struct group_indexer *group_indexer;       /* group_index.h */
     struct link topic_commits;                 /* groups/offsets_topic.c: in the order of the calls */
+    struct link metadata_commits[64];          /* groups/offset_metadata.c: the same, by group */
     struct link pauses;                        /* struct call_pause */
     struct cache stalls;                       /* stalls.c */
     bool stopping;                             /* no connection is made any more */

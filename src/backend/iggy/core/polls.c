@@ -15,10 +15,11 @@
 
 static void poll_on_answer(struct op *op);
 
-static void poll_send_as(struct poll_request *p, bool reports_faults) {
+static void poll_renew_request(struct poll_request *p) {
     struct iggy_request *r = &p->request;
     iggy_request_release(r);
     *r = (struct iggy_request){.context = r->context,
+                               .replicas = r->replicas,
                                .writer = r->writer,
                                .substitute = r->substitute,
                                .deadline_ms = r->deadline_ms,
@@ -30,7 +31,12 @@ static void poll_send_as(struct poll_request *p, bool reports_faults) {
                                        : p->repeats <= p->copies_count ? p->repeats
                                                                        : 0,
                                .accepts_truncated = true};
+}
 
+static void poll_send_as(struct poll_request *p, bool reports_faults) {
+    struct iggy_request *r = &p->request;
+    poll_renew_request(p);
+    p->has_polled = true;
     p->is_deferred =
         reports_faults && protocol_has_deferred_poll(iggy_cluster_version(p->loop->bridge->settings.cluster));
     if (p->is_deferred) {
@@ -93,12 +99,101 @@ static enum status poll_decode(const struct poll_request *p, struct message_page
     if (!st && res.partition_id != p->body.partition.id)
         st = ST_REFUSED;
     if (!st)
-        *page_out = (struct message_page){res.batches, res.messages_count, res.current_offset,
-                                          p->request.began_us, 0};
+        *page_out = (struct message_page){.messages = res.batches,
+                                          .count = res.messages_count,
+                                          .last_offset = res.current_offset,
+                                          .asked_us = p->request.began_us,
+                                          .has_had_message = p->has_had_message};
     if (!st && p->request.frame->skipped_bytes > 0)
         st = page_truncate(page_out, p);
     return st;
 }
+
+/* ---- enum zero_check ---- */
+
+static struct iggy_get_partition_route_req poll_place(const struct poll_request *p) {
+    return (struct iggy_get_partition_route_req){p->body.stream, p->body.topic, p->body.partition.id};
+}
+
+/* Sets has_had_message. *code_out: Iggy's error for the request or for the partition; 0: none. */
+static enum status check_decode(struct poll_request *p, uint32_t *code_out) {
+    struct iggy_fetch_messages_res res = {.sections_count = 0};
+    struct arena arena;
+    enum status st = bridge_status(&p->request, IGGY_CALL_READ);
+    *code_out = p->request.code;
+    arena_init(&arena, NULL, 0, DECODED_BYTES_MAX);
+    if (!st)
+        st = iggy_request_decode(&p->request, &arena, &res);
+
+    /* Iggy leaves out the section of a new partition. */
+    if (!st && res.sections_count > 0) {
+        const struct iggy_fetch_section *s = res.sections;
+        *code_out = s->status;
+        st = s->status ? iggy_status_of(s->status, IGGY_CALL_READ) : ST_OK;
+        p->has_had_message = !st && (s->messages_count > 0 || s->current_offset > 0 || s->next_offset > 0);
+    }
+    arena_release(&arena);
+    return st;
+}
+
+/* A poll follows a first refusal, because it finds a new primary and is repeated. */
+static void check_on_answer(struct op *op) {
+    struct poll_request *p = container_of(op, struct poll_request, request.op);
+    const struct iggy_get_partition_route_req place = poll_place(p);
+    uint32_t code;
+    p->status = check_decode(p, &code);
+    if (code != 0)
+        (void)iggy_router_refused(p->loop->router, &p->request, &place, code);
+
+    if (p->has_had_message || (code != 0 && !op->status && !p->has_polled)) {
+        poll_send(p);
+        return;
+    }
+    p->page = (struct message_page){.asked_us = p->request.began_us};
+    p->done(op);
+}
+
+static void check_send(struct poll_request *p) {
+    poll_renew_request(p);
+    p->target = (struct iggy_fetch_partition){.partition_id = p->body.partition.id,
+                                              .strategy = {IGGY_FROM_OFFSET, 0},
+                                              .bytes_max = IGGY_POLL_BYTES_MIN,
+                                              .incarnation = p->request.context.incarnation,
+                                              .owner_generation = p->request.context.owner_generation};
+    p->fetch = (struct iggy_fetch_messages_req){.consumer = p->body.consumer,
+                                                .stream = p->body.stream,
+                                                .topic = p->body.topic,
+                                                .request_timeout_us = RESPONSE_WITHIN_MS * 1000,
+                                                .min_count = 1,
+                                                .count = 1,
+                                                .bytes_max = IGGY_POLL_BYTES_MIN,
+                                                .partitions = &p->target,
+                                                .partitions_count = 1};
+    bridge_call(p->loop, &p->request, IGGY_CMD_fetch_messages, &p->fetch, check_on_answer);
+}
+
+static void check_on_located(struct op *op) {
+    struct poll_request *p = container_of(op, struct poll_request, request.op);
+    p->status = bridge_status(&p->request, IGGY_CALL_READ);
+    if (p->status)
+        p->done(op);
+    else
+        check_send(p);
+}
+
+static void check_start(struct poll_request *p) {
+    assert(p->zero_check != ZERO_UNCHECKED && !p->has_had_message);
+    p->place = poll_place(p);
+    if (iggy_router_primary(p->loop->router, &p->place) >= 0) {
+        check_send(p);
+        return;
+    }
+
+    poll_renew_request(p);
+    bridge_call(p->loop, &p->request, IGGY_LOCATE, &p->place, check_on_located);
+}
+
+/* ---- answers ---- */
 
 /* Repeats 1 to copies_count ask one node each. A last one asks any node, and its answer counts. */
 static bool poll_needs_repeat(const struct poll_request *p) {
@@ -136,7 +231,9 @@ static void poll_on_answer(struct op *op) {
     struct poll_request *p = container_of(op, struct poll_request, request.op);
 
     /* Some builds of Iggy refuse a first message that is larger than the limit of a deferred poll. */
-    if (p->is_deferred && p->request.code == IGGY_ERR_INVALID_SIZE_BYTES) {
+    const bool needs_plain = p->request.code == IGGY_ERR_INVALID_SIZE_BYTES ||
+                             p->request.code == IGGY_ERR_DEFERRED_POLL_CAPACITY_EXCEEDED;
+    if (p->is_deferred && needs_plain) {
         poll_send_as(p, false);
         return;
     }
@@ -153,6 +250,8 @@ static void poll_on_answer(struct op *op) {
     if (poll_needs_repeat(p)) {
         p->repeats++;
         poll_send(p);
+    } else if (!p->status && p->zero_check != ZERO_UNCHECKED && page_end(&p->page) == 0) {
+        check_start(p);
     } else {
         p->done(op);
     }
@@ -170,6 +269,7 @@ void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct i
     p->copies_count = 1;
     p->repeats = 0;
     p->surveyed = 0;
+    p->has_polled = p->has_had_message = false;
     if (p->wants_end) {
         p->copies_count = poll_copies_count(l);
         p->surveyed = p->copies_count > 1;
@@ -183,7 +283,10 @@ void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct i
     p->body.stream = iggy_by_name(place->stream);
     p->body.topic = iggy_by_name(place->topic);
     p->body.partition = (struct iggy_maybe_partition){.present = true, .id = partition};
-    poll_send(p);
+    if (p->zero_check == ZERO_CHECK_FIRST)
+        check_start(p);
+    else
+        poll_send(p);
 }
 
 enum status poll_result(const struct poll_request *p, struct message_page *page_out) {
@@ -261,7 +364,7 @@ int64_t page_next_offset(const struct message_page *page) {
 }
 
 int64_t page_end(const struct message_page *page) {
-    if (page->last_offset == 0 && page->count == 0)
+    if (page->last_offset == 0 && page->count == 0 && !page->has_had_message)
         return 0;
     return page->last_offset < INT64_MAX ? (int64_t)page->last_offset + 1 : INT64_MAX;
 }

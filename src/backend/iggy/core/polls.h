@@ -17,6 +17,17 @@ struct message_page {
     uint64_t last_offset;          /* of the partition, not of the page; 0 also if the partition is empty */
     int64_t asked_us;              /* monotonic; the page is not older */
     int32_t skipped_message_bytes; /* the average of the messages that did not fit; 0: all did */
+    bool has_had_message;          /* the end is not 0, even if the other fields show no message */
+};
+
+/*
+ * A poll shows the same for a new partition as for one whose only message has expired. A FetchMessages for
+ * offset 0 tells them apart (D3-8). It needs protocol 0.12.1 and the context of the partition.
+ */
+enum zero_check {
+    ZERO_UNCHECKED,
+    ZERO_CHECK_AFTER, /* a page that shows the end 0 */
+    ZERO_CHECK_FIRST  /* the partition is probably new, and then needs no poll */
 };
 
 /*
@@ -30,8 +41,8 @@ struct message_page {
 struct poll_request {
     struct iggy_request request;
     struct iggy_poll_messages_req body;
-    struct iggy_poll_messages_deferred_req deferred; /* private: the body with reports_faults */
-    int32_t copy;                                    /* in: the node to ask first, as request.copy */
+    int32_t copy;               /* in: the node to ask first, as request.copy */
+    enum zero_check zero_check; /* in */
 
     /*
      * in: from protocol 0.12 on, a fault of Iggy's disk is an error, and not an empty page. The page then ends
@@ -54,6 +65,16 @@ struct poll_request {
     int32_t surveyed; /* with wants_end: the node that is being asked; 0: none */
     int32_t best_copy;
     int64_t best_end;
+    bool has_polled, has_had_message; /* for zero_check */
+
+    union { /* the body of the last request, unless that is a plain poll */
+        struct iggy_poll_messages_deferred_req deferred;
+        struct iggy_get_partition_route_req place;
+        struct {
+            struct iggy_fetch_messages_req fetch;
+            struct iggy_fetch_partition target;
+        };
+    };
 };
 
 /* The nodes that answer polls from their own copy of a partition; 1 if only its primary does. */
@@ -101,6 +122,6 @@ bool page_head(const struct message_page *page, struct page_head *out) MUST_USE;
 /* The offset after the last message of the page; -1: the page is empty. */
 int64_t page_next_offset(const struct message_page *page);
 
-/* The end of the partition, as the page shows it. A page without messages shows 0 also for the end 1. */
+/* The end of the partition, as the page shows it. Without a zero_check, an empty page shows 0 also for the end 1. */
 int64_t page_end(const struct message_page *page);
 #endif

@@ -73,13 +73,12 @@ static void write_report(struct bridge_loop *l, const struct appended *write) {
             chunks = write_convert(write, leader_epoch);
     }
 
-    const struct end_report report = {
-        .source = protocol_has_producers(write->send->version) ? END_MAYBE_REPEAT : END_WRITE,
-        .asked_us = write->send->began_us,
-        .now_us = clock_us(),
-        .end = write->base + write->count,
-        .first = write->base,
-        .appended_us = chunks.count > 0 ? write->send->header.timestamp_us : 0};
+    const struct end_report report = {.source = write->has_stamp ? END_MAYBE_REPEAT : END_WRITE,
+                                      .asked_us = write->send->began_us,
+                                      .now_us = clock_us(),
+                                      .end = write->base + write->count,
+                                      .first = write->base,
+                                      .appended_us = chunks.count > 0 ? write->send->header.timestamp_us : 0};
     (void)ends_report(b->ends, m, write->partition, &report);
     if (chunks.count == 0)
         return;

@@ -19,6 +19,7 @@ struct appended {
     struct bytes batch; /* as it was sent; send->tail continues it */
     int64_t base;       /* the offset of the first message, from the response to send; -1: unknown */
     int64_t count;      /* of messages */
+    bool has_stamp;     /* a producer and a sequence, by which Iggy may have recognized an earlier attempt */
 };
 
 /*

@@ -33,9 +33,4 @@ bool listing_replaces_wait(struct bridge_loop *l, const struct topic_metadata *m
 
 /* Whether this topic needs its own GetTopic again. quiet_count: the topics that listings serve (D2-96). */
 bool topic_is_due(const struct topic_metadata *m, int32_t quiet_count, int64_t now_ms);
-
-/* Until when the metadata are known to be true, with their counters; monotonic. */
-static inline int64_t metadata_true_ms(const struct topic_metadata *m) {
-    return m->listed_ms > m->requested_ms ? m->listed_ms : m->requested_ms;
-}
 #endif

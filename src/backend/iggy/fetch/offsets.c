@@ -146,7 +146,10 @@ static void search_poll(struct offset_search *s, enum search_step step, uint8_t 
     s->poll.reports_faults =
         step == STEP_ARRIVAL || step == STEP_SCAN; /* there, an empty page hides records */
     s->poll.expected_bytes = bytes;
-    poll_start(&s->poll, s->all->loop, s->metadata, (uint32_t)s->call->partition, search_on_page);
+
+    /* The first page gives the end of the search. */
+    s->poll.request.replicas = s->end == INT64_MAX ? search_partition(s)->replicas : (struct iggy_replicas){};
+    poll_start_exact(&s->poll, s->all->loop, s->metadata, (uint32_t)s->call->partition, search_on_page);
 }
 
 static void search_poll_by_time(struct offset_search *s) {
@@ -268,7 +271,12 @@ static bool search_finds_all_expired(const struct offset_search *s, int64_t end)
 static void search_on_edge(struct offset_search *s, const struct message_page *page, int64_t end) {
     struct page_head head;
     if (s->call->kind == OFFSET_EPOCH_END || s->call->kind == OFFSET_LATEST) {
+        const struct known_end known = ends_get(s->all->loop->bridge->ends, s->metadata, s->call->partition);
         s->offset = search_hides_end(s, end) ? INT64_MAX : end;
+        if (known.is_denied && s->offset != INT64_MAX) {
+            search_end(s, ST_UNAVAILABLE);
+            return;
+        }
     } else if (page_head(page, &head)) {
         s->offset = head.offset;
     } else if (search_finds_all_expired(s, page_end(page))) {

@@ -1,8 +1,8 @@
 /*
  *   iggy_read_op -> read_topic_ask -> read_part_claim -> read_part_move .. -> reading_rest -> reading_respond
  *
- * In a cluster, a round waits only briefly for the other parts once one has its answer. Their reads go on, and
- * serve a later round or the client's next Fetch.
+ * A round waits only briefly for the other parts once one has its answer. Their reads go on, and serve a later
+ * round or the client's next Fetch.
  */
 #include <sys/param.h>
 
@@ -20,6 +20,9 @@
 /* The wait for a slow node: for a client that wants each record at once, and for others. */
 #define PATIENCE_MS      100
 #define PATIENCE_LONG_MS 1000
+
+/* On a single server, a late partition is more likely to be slow than lost. Counted from the round's begin. */
+#define PATIENCE_SINGLE_MS (ABANDON_MS + PATIENCE_LONG_MS)
 
 /* With more reads under way on its loop, a round waits for all of its own, so that no Fetch leaves more. */
 #define LATE_READS_MAX 10000
@@ -104,9 +107,19 @@ static void round_on_answer(struct reading *r, const struct read_part *p) {
         return;
 
     r->is_served = true;
+    const int64_t now_ms = loop_now_ms(r->loop->loop);
     if (r->nodes_count > 1)
-        round_limit_wait(r,
-                         loop_now_ms(r->loop->loop) + (r->call->comes_back ? PATIENCE_MS : PATIENCE_LONG_MS));
+        round_limit_wait(r, now_ms + (r->call->comes_back ? PATIENCE_MS : PATIENCE_LONG_MS));
+    else if (r->is_delayed)
+        round_limit_wait(r, now_ms + PATIENCE_LONG_MS);
+    else if (metadata_fetches(t->metadata))
+        round_limit_wait(r, MAX(now_ms + PATIENCE_LONG_MS, r->round_us / 1000 + PATIENCE_SINGLE_MS));
+}
+
+void reading_note_delay(struct reading *r) {
+    r->is_delayed = true;
+    if (r->in_round && r->is_served)
+        round_limit_wait(r, loop_now_ms(r->loop->loop) + PATIENCE_LONG_MS);
 }
 
 void read_part_move(struct read_part *p, enum part_state to) {
@@ -135,6 +148,7 @@ void read_part_move(struct read_part *p, enum part_state to) {
 
 void reading_rest(struct reading *r) {
     if (r->in_round && r->asking == 0) {
+        timer_clear(loop_timers(r->loop->loop), &r->patience);
         reading_fill(r);
         if (r->asking > 0)
             round_limit_wait(r, MIN(loop_now_ms(r->loop->loop) + PATIENCE_LONG_MS, r->call->deadline_ms));
@@ -142,8 +156,7 @@ void reading_rest(struct reading *r) {
     if (!r->in_round || r->asking > 0)
         return;
 
-    r->in_round = false;
-    timer_clear(loop_timers(r->loop->loop), &r->patience);
+    r->in_round = r->is_delayed = false;
     r->pages_ahead = round_prefetch_left_out(r) ? 0 : round_pages_ahead(r);
     reading_respond(r);
 }
@@ -216,6 +229,9 @@ static void round_begin(struct reading *r) {
         if (p->state == PART_IDLE) {
             p->is_due = true;
             p->tries = p->repeats = 0;
+            p->repeated_bytes = 0;
+            p->claim.size.is_alone = p->begins_alone;
+            p->begins_alone = false;
             *(struct page_outcome *)p = (struct page_outcome){.end = -1};
             read_part_move(p, PART_ASKING);
         }

@@ -17,6 +17,8 @@
 #define TRIES_MAX         6     /* claims of a part in one round */
 #define START_AFTER_CRASH 65537 /* with Iggy's default offset_reservation_lease */
 
+#define ALONE_BYTES_MIN ((int64_t)16 << 10) /* of a part that is read alone, whose known end may be old */
+
 #define PRIMARY_CHECK_US ((int64_t)20000000) /* in a cluster, counters stand for the primary this long */
 
 /* ---- places ---- */
@@ -94,6 +96,7 @@ int64_t read_part_prefetch(const struct read_part *p, const struct page_place *f
     const struct page_size size = {.bytes =
                                        MIN(MIN(p->call->bytes_max, t->bytes_max), PAGE_CACHE_BYTES_MAX / 2),
                                    .message_bytes = message_bytes,
+                                   .is_alone = true,
                                    .pages_count = pages_count,
                                    .fresh_us = t->reading->fresh_us,
                                    .takes_turns = p->is_left_out};
@@ -171,8 +174,12 @@ static void part_conclude(struct read_part *p, bool is_open) {
         outcome.status = ST_UNAVAILABLE; /* if no try is left */
     }
 
-    const bool may_mend =
-        !has_chunks && (moves_to_start || outcome.has_moved || (outcome.is_outdated && !t->refreshed));
+    if (outcome.was_withheld)
+        reading_note_delay(t->reading);
+
+    p->claim.size.is_alone |= outcome.is_abandoned;
+    const bool may_mend = !has_chunks && (moves_to_start || outcome.has_moved || outcome.is_abandoned ||
+                                          (outcome.is_outdated && !t->refreshed));
     if (p->tries < TRIES_MAX && (is_open || may_mend)) {
         p->is_outdated = outcome.is_outdated && !has_chunks;
         p->is_due = true;
@@ -225,7 +232,9 @@ bool read_part_trusts_counters(const struct read_part *p, const struct known_end
 int64_t read_part_counted_us(const struct read_part *p, const struct known_end *known) {
     const struct topic_metadata *m = p->topic->metadata;
     const bool shows_end = metadata_end(&m->partitions[p->call->partition]) == known->offset;
-    return shows_end && read_part_trusts_counters(p, known) ? metadata_true_ms(m) * 1000 : 0;
+    const bool is_proof = shows_end && read_part_trusts_counters(p, known) &&
+                          metadata_has_replayed(p->topic->reading->loop, m, p->call->partition);
+    return is_proof ? metadata_true_ms(m) * 1000 : 0;
 }
 
 /* A client that comes back waits for a record that is not known yet, so a recent end is enough for it. */
@@ -242,10 +251,23 @@ static bool part_is_at_end(const struct read_part *p, const struct known_end *kn
     return t->reading->call->comes_back && t->reading->round_us - known->checked_us <= PAGE_FRESH_US;
 }
 
+/* False: only counters from before the end of a replay have shown the known end, which may be too low. */
+static bool part_has_true_end(const struct read_part *p, const struct known_end *known) {
+    const struct read_topic *t = p->topic;
+    return known->checked_us != 0 || !metadata_fetches(t->metadata) ||
+           metadata_has_replayed(t->reading->loop, t->metadata, p->call->partition);
+}
+
 /* The expected size of its next message. */
 static int64_t part_message_bytes(const struct read_part *p) {
     const struct partition_metadata *seen = &p->topic->metadata->partitions[p->call->partition];
     return p->message_bytes > 0 ? p->message_bytes : metadata_message_bytes(seen);
+}
+
+int64_t read_part_backlog_bytes(const struct read_part *p, int64_t end) {
+    if (!read_part_exists(p) || end <= p->call->offset)
+        return 0;
+    return MIN(end - p->call->offset, INT32_MAX) * part_message_bytes(p);
 }
 
 /* The first claim of a round. */
@@ -255,8 +277,9 @@ static void claim_init(struct read_part *p) {
     struct page_claim *claim = &p->claim;
 
     /* With FetchMessages, only a new answer shows what other writers have added (D2-48). */
+    claim->size.needs_end = r->call->is_immediate && metadata_fetches(t->metadata);
     claim->needs = p->needs;
-    claim->needs.continues &= p->was_late || !r->call->is_immediate || !metadata_fetches(t->metadata);
+    claim->needs.continues &= p->was_late || !claim->size.needs_end;
     claim->needs.answered_after_us = r->round_us - (p->was_late ? LATE_ANSWER_US : r->fresh_us);
     claim->since_us = p->was_late ? p->needs.asked_after_us : r->round_us;
     claim->consumer = (uintptr_t)r->loop * 31 + r->call->connection;
@@ -293,6 +316,18 @@ static void claim_share(struct read_part *p) {
         t->left_bytes -= known_bytes > 0 ? MIN(claim->size.bytes, known_bytes) : claim->size.bytes;
 }
 
+/* Parts that are read alone divide the topic's share, too. One that does not answer leaves half of it. */
+static void claim_share_alone(struct read_part *p) {
+    struct read_topic *t = p->topic;
+    struct page_claim *claim = &p->claim;
+    const int64_t known_bytes = read_part_backlog_bytes(p, claim->place.end);
+    const int64_t bytes =
+        MAX(MIN(MAX(known_bytes, ALONE_BYTES_MIN), t->left_bytes / 2), claim->size.message_bytes);
+
+    claim->size.bytes = claim->room_bytes = MIN(bytes, p->call->bytes_max);
+    t->left_bytes -= MIN(claim->size.bytes, known_bytes);
+}
+
 void read_part_claim(struct read_part *p, struct link *led) {
     struct read_topic *t = p->topic;
     struct reading *r = t->reading;
@@ -309,8 +344,10 @@ void read_part_claim(struct read_part *p, struct link *led) {
 
     /* Without bytes for this partition, the consumer asks again. Without memory, Iggy would send it in vain. */
     const bool is_first = p->tries++ == 0, is_at_end = is_first && part_is_at_end(p, &known);
-    const bool has_backlog = is_first && !is_at_end && offset < known.offset;
-    const bool is_left_out = has_backlog && t->left_bytes <= 0 && t->left_bytes < t->bytes_max;
+    const bool is_alone = claim->size.is_alone && claim->chunks.count == 0;
+    const bool has_backlog = (is_first || is_alone) && !is_at_end && offset < known.offset;
+    const bool is_left_out =
+        has_backlog && t->left_bytes <= 0 && t->left_bytes < t->bytes_max && part_has_true_end(p, &known);
     if (is_at_end || is_left_out ||
         (has_backlog && r->in_round && !reservation_fit(r->call->memory, part_message_bytes(p)))) {
         p->tries = 0;
@@ -330,6 +367,8 @@ void read_part_claim(struct read_part *p, struct link *led) {
         claim_init(p);
         claim_share(p);
     }
+    if (is_alone)
+        claim_share_alone(p);
 
     const int64_t room_before = claim->room_bytes;
     const struct link *last_led = led->prev;

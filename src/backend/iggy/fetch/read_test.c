@@ -169,7 +169,7 @@ TEST(partitions_without_room_have_their_true_end_and_get_their_turn) { /* D2-29 
         reader_release(&reader);
     }
     CHECK_EQ(served, (1U << PARTITIONS) - 1);
-    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_poll_messages), PARTITIONS - 1);
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_poll_messages), 0); /* the counters show the ends */
     rig_close(&rig);
 }
 
@@ -550,7 +550,9 @@ TEST(thousands_of_partitions_are_read_at_once) {
         CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_fetch_messages), fetches ? 3 : 0);
         CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_poll_messages),
                  fetches ? 0 : 5); /* what has nothing isn't polled */
-        CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_get_topic), 1);
+
+        /* The first counters may be from a replay, so each FetchMessages can be followed by newer ones. */
+        CHECK(fake_seen(&rig.server, IGGY_CMD_get_topic) <= (fetches ? 4 : 1));
         rig_close(&rig);
     }
 }

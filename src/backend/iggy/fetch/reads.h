@@ -40,8 +40,9 @@ struct read_part {
     struct cache_key key;   /* of the claim's place, which may not be touched while it waits */
     bool is_due;            /* it needs a claim, as soon as its topic has metadata */
     bool is_waiting;        /* the op of its claim will run */
-    int32_t tries;          /* claims in this round */
-    int32_t repeats;        /* of them, after an empty answer below the end */
+    int32_t tries;          /* claims in this round; a repeat sets it back to 1 */
+    int32_t repeats;        /* after an empty answer below the end, since its topic has had */
+    int64_t repeated_bytes; /* this many bytes of messages */
     struct known_end known; /* at its last claim */
     int64_t least_end;      /* the known end at its first claim: no response may show less */
 
@@ -50,8 +51,9 @@ struct read_part {
     bool woken;       /* a watch ended because the known end showed messages here */
     bool unconfirmed; /* the read after that found none, so the next watch does not trust that end at once */
 
-    bool has_failed; /* in the last round */
-    bool is_overdue; /* it was still asking at the deadline of a round */
+    bool begins_alone; /* in the next round, because a wait has withheld its messages (D2-29) */
+    bool has_failed;   /* in the last round */
+    bool is_overdue;   /* it was still asking at the deadline of a round */
 
     /* What the last response to its connection says about this offset, once positions.c has looked. */
     bool has_position;
@@ -103,6 +105,7 @@ struct reading {
     int32_t asking;        /* parts that it waits for */
     int32_t led_count;     /* reads that it has started */
     bool is_served;        /* a node has answered in it */
+    bool is_delayed;       /* it, or the next one, follows a wait that has withheld messages */
     int32_t pages_ahead;   /* to read for each part of its response */
     struct timer patience; /* with slow nodes, and at the deadline */
     struct watch *watch;   /* or NULL */
@@ -131,6 +134,9 @@ int32_t page_leader_epoch(const struct backend *backend);
 
 /* Changes the state of a part. The change to PART_ANSWERED is told to the round or the watch. */
 void read_part_move(struct read_part *p, enum part_state to);
+
+/* A wait has withheld messages of a part. So this round, or else the next one, waits less for that part (D2-29). */
+void reading_note_delay(struct reading *r);
 
 /* The number of its parts that are known to have messages. */
 int32_t read_topic_backlogs(const struct read_topic *t);
@@ -194,6 +200,9 @@ bool read_part_trusts_counters(const struct read_part *p, const struct known_end
 /* Until when the counters of its topic show that end, if the part trusts them; 0: they do not. */
 int64_t read_part_counted_us(const struct read_part *p, const struct known_end *known);
 
+/* The expected size of the messages from its offset to this end; 0 if the part does not exist. */
+int64_t read_part_backlog_bytes(const struct read_part *p, int64_t end);
+
 /* The key of a page_place. m must have the partition. */
 struct cache_key page_key_of(const struct topic_metadata *m, int32_t partition, int32_t leader_epoch,
                              enum codec codec);
@@ -230,7 +239,7 @@ void reading_end_resets(struct reading *r, int64_t now_us);
 
 /* ---- response.c ---- */
 
-/* Asks again for each answered part that has no records below its end, although there is room (D2-47). */
+/* Asks again for answered parts that have no records below their ends, although there is room (D2-47). */
 void reading_fill(struct reading *r);
 
 /* Completes the call with the parts that are answered. They are idle afterwards. */

@@ -10,7 +10,7 @@
 /* A response that lacks less than this share of its size is not filled with a copy of some records. */
 #define NEARLY_FULL_DIVISOR 8
 
-#define REPEATS_MAX 2 /* of a part's read in one round */
+#define REPEATS_MAX 2 /* of a part's read, while its topic gets no messages */
 
 void reading_drop_records(struct reading *r) {
     for (struct read_part *p = r->parts; p < r->parts + r->parts_count; p++) {
@@ -35,28 +35,58 @@ static int64_t topic_page_bytes(const struct read_topic *t) {
     return bytes;
 }
 
-/* Sizes are estimates, so half of the topic's share counts as full. The first answer may be older than the end. */
-static bool part_lacks_room(const struct read_part *p, int64_t topic_bytes) {
-    return topic_bytes > 0 && (topic_bytes >= p->topic->bytes_max / 2 || (p->is_left_out && p->repeats > 0));
+/* Sizes are estimates, so half of the topic's share counts as full. */
+static bool topic_is_full(const struct read_topic *t, int64_t topic_bytes) {
+    return topic_bytes > 0 && topic_bytes >= t->bytes_max / 2;
 }
 
+/* A repeat does not count if it has brought messages of another part, which may have displaced those of p. */
+static bool part_needs_repeat(const struct read_part *p, int64_t topic_bytes) {
+    return p->state == PART_ANSWERED && !p->status && p->claim.chunks.count == 0 && !p->is_ahead &&
+           !p->has_expired && p->call->offset < MAX(p->end, p->least_end) &&
+           (p->repeats < REPEATS_MAX || topic_bytes > p->repeated_bytes);
+}
+
+/*
+ * Repeats the parts whose backlog fits in the room. with_limits: as far as the client's limits let them have it,
+ * and at least one part. Returns whether it has repeated any.
+ */
+static bool topic_repeat(struct read_topic *t, int64_t topic_bytes, bool with_limits) {
+    int64_t room_bytes = t->bytes_max - topic_bytes;
+    bool has_repeated = false;
+    for (struct read_part *p = t->parts; p < t->parts + t->parts_count; p++) {
+        if (!part_needs_repeat(p, topic_bytes))
+            continue;
+
+        const int64_t backlog_bytes = read_part_backlog_bytes(p, MAX(p->end, p->least_end));
+        const int64_t bytes = with_limits ? MIN(backlog_bytes, p->call->bytes_max) : backlog_bytes;
+        if (bytes > room_bytes && (has_repeated || !with_limits))
+            continue;
+
+        room_bytes -= bytes;
+        has_repeated = true;
+        t->left_bytes = t->bytes_max - topic_bytes;
+        p->repeats = topic_bytes > p->repeated_bytes ? 1 : p->repeats + 1;
+        p->repeated_bytes = topic_bytes;
+        p->tries = MIN(p->tries, 1);
+        read_part_move(p, PART_ASKING);
+        read_part_ask_again(p);
+    }
+    return has_repeated;
+}
+
+/*
+ * Iggy divides a response by the number of messages that each partition has. Beside a large backlog, the others
+ * would get too little room for a message. So the small backlogs are read first, and the large ones after them.
+ */
 void reading_fill(struct reading *r) {
     if (loop_now_ms(r->loop->loop) >= r->call->deadline_ms || reservation_lacks(r->call->memory))
         return;
 
     for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
         const int64_t bytes = topic_page_bytes(t);
-        for (struct read_part *p = t->parts; p < t->parts + t->parts_count; p++) {
-            if (p->state != PART_ANSWERED || p->status || p->claim.chunks.count > 0 || p->is_ahead ||
-                p->has_expired || p->call->offset >= MAX(p->end, p->least_end) || p->repeats == REPEATS_MAX ||
-                part_lacks_room(p, bytes))
-                continue;
-
-            t->left_bytes = t->bytes_max - bytes;
-            p->repeats++;
-            read_part_move(p, PART_ASKING);
-            read_part_ask_again(p);
-        }
+        if (!topic_is_full(t, bytes) && !topic_repeat(t, bytes, false))
+            topic_repeat(t, bytes, true);
     }
 }
 
@@ -89,8 +119,8 @@ static enum status part_check(struct read_part *p, int64_t now_us) {
                                       .wait_us = b->settings.beyond_end_ms * 1000};
 
     /* The answer may have waited. But one without records says nothing about later writes. */
-    p->end =
-        p->claim.chunks.count > 0 ? read_part_end(p).offset : MAX(MAX(p->end, p->least_end), p->call->offset);
+    p->end = p->claim.chunks.count > 0 ? read_part_end(p).reported
+                                       : MAX(MAX(p->end, p->least_end), p->call->offset);
     return ends_check(b->ends, t->metadata, p->call->partition, &reader);
 }
 
@@ -227,7 +257,7 @@ static void part_respond(struct read_part *p, enum status denied, int64_t topic_
     call->status = p->status;
     p->has_failed = p->status != ST_OK;
     call->high_watermark = p->status ? -1 : p->end;
-    if (!has_chunks && !part_lacks_room(p, topic_bytes))
+    if (!has_chunks && !topic_is_full(p->topic, topic_bytes))
         part_refuse_if_behind(p);
     p->ask_anyway = p->woken = p->is_overdue = false;
     read_part_move(p, PART_IDLE);

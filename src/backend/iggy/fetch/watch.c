@@ -323,7 +323,11 @@ static void part_on_heard(struct op *op) {
     read_part_move(p, PART_IDLE);
 
     p->ask_anyway |= heard->status || heard->is_ahead;
-    if (status_ends_wait(heard->status) || heard->is_outdated) {
+    p->begins_alone = heard->was_withheld;
+    if (heard->was_withheld)
+        reading_note_delay(r);
+
+    if (status_ends_wait(heard->status) || heard->is_outdated || heard->was_withheld) {
         watch_end(w, ST_OK);
     } else if (p->ask_anyway) {
         watch_retry_later(w);

@@ -1,9 +1,12 @@
 /*
- *   iggy_commit_op -> external_offsets -> [some were deleted: offsets_topic_commit] -> done
- *                  `-> offsets_topic_commit -> done
+ *   offsets_store -> external_offsets -> [some were deleted: offsets_topic_commit] -> done
+ *                 `-> offsets_topic_commit -> done
+ *
+ * With external groups, offset_metadata_commit runs these steps, and then stores the metadata.
  */
 #include "backend/iggy/groups/external_offsets.h"
 #include "backend/iggy/groups/group_offsets.h"
+#include "backend/iggy/groups/offset_metadata.h"
 #include "backend/iggy/groups/offsets_topic.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -42,6 +45,7 @@ static void commit_on_stored(struct op *op) {
     bool deleted = false;
     for (int32_t i = 0; i < call->parts_count; i++) {
         call->parts[i].status = job->parts[i].status;
+        call->parts[i].id = job->parts[i].id;
         deleted |= !call->parts[i].status && call->parts[i].offset < 0;
     }
     mem_free(job);
@@ -51,9 +55,7 @@ static void commit_on_stored(struct op *op) {
         commit_complete(call, ST_OK);
 }
 
-void iggy_commit_op(struct backend *backend, struct backend_commit *call) {
-    struct bridge_loop *l = bridge_here(bridge_of(backend));
-    op_start(&call->op, NULL);
+static void offsets_store(struct bridge_loop *l, struct backend_commit *call) {
     if (!external_offsets_supported(l, call->group)) {
         offsets_topic_commit(l, call, false);
         return;
@@ -77,4 +79,13 @@ void iggy_commit_op(struct backend *backend, struct backend_commit *call) {
                                                    .parts = job->parts,
                                                    .parts_count = call->parts_count};
     external_offsets_start(l, &job->external, commit_on_stored);
+}
+
+void iggy_commit_op(struct backend *backend, struct backend_commit *call) {
+    struct bridge_loop *l = bridge_here(bridge_of(backend));
+    op_start(&call->op, NULL);
+    if (external_offsets_supported(l, STR_NULL))
+        offset_metadata_commit(l, call, offsets_store);
+    else
+        offsets_store(l, call);
 }

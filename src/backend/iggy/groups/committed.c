@@ -1,13 +1,16 @@
 /*
- *   iggy_committed_op -> [all offsets: group_scan] -> external_offsets -> [some are missing: offsets_topic_read]
- *   committed_read_listed ---------------------------> external_offsets
+ *   iggy_committed_op -> [all offsets: group_index or group_scan] -> external_offsets
+ *                     -> offsets_topic_read, for missing offsets and for metadata
+ *   committed_read_listed -> external_offsets
  */
 #include "backend/iggy/groups/committed.h"
 
 #include <stdlib.h>
 
 #include "backend/iggy/groups/external_offsets.h"
+#include "backend/iggy/groups/group_index.h"
 #include "backend/iggy/groups/group_offsets.h"
+#include "backend/iggy/groups/offset_metadata.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "base/search.h"
@@ -15,7 +18,7 @@
 
 #define PARTS_MAX 10000000 /* in one answer */
 
-/* Only a call for all offsets of external groups needs this large struct. */
+/* Only a call for all offsets that gets no index needs this large struct. */
 struct committed_scan {
     struct group_scan scan;
     struct committed_job *job;
@@ -29,8 +32,11 @@ struct committed_job {
     struct external_offset *parts;
     int32_t parts_count, parts_room;
     struct offsets_topic_read read;
+    struct group_index_lookup lookup;
     struct committed_scan *scan; /* owned, or NULL */
     bool is_listed;              /* part of a listing of all groups, which has done `read` */
+    bool is_for_mirror;          /* of such a listing */
+    bool gives_metadata;         /* the caller needs it, and the table is current */
 };
 
 static void committed_complete(struct backend_committed *call, enum status st) {
@@ -119,7 +125,7 @@ static enum status committed_give_all(struct committed_job *job) {
     call->parts_count = job->parts_count;
     if (job->parts_count > 1)
         qsort(job->parts, (size_t)job->parts_count, sizeof *job->parts, compare_parts);
-    for (int32_t i = 0; i < job->parts_count; i++) {
+    for (int32_t i = 0; !st && i < job->parts_count; i++) {
         const struct external_offset *from = &job->parts[i];
         bool same = i > 0 && str_equal(job->parts[i - 1].topic, from->topic);
         struct str name = same ? call->parts[i - 1].topic : arena_text(call->arena, from->topic);
@@ -129,11 +135,14 @@ static enum status committed_give_all(struct committed_job *job) {
             (struct backend_committed_part){.topic = name,
                                             .id = listing_find(job->read.listing, name)->facts.id,
                                             .partition = from->partition,
+                                            .status = from->status,
                                             .leader_epoch = -1,
-                                            .offset = from->offset,
+                                            .offset = from->status ? -1 : from->offset,
                                             .metadata = STR("")};
+        if (job->gives_metadata && !from->status)
+            st = offset_metadata_give(job->loop->bridge, call, &call->parts[i].id, &call->parts[i]);
     }
-    return ST_OK;
+    return st;
 }
 
 /* Completes missing offsets from the topic of offsets. */
@@ -149,15 +158,23 @@ static void committed_fill(struct committed_job *job) {
             part->topic.len < 0 ? listing_find_id(list, &part->id) : listing_find(list, part->topic);
         if (t)
             part->status = facts_may(use, &t->facts);
-        else if (part->topic.len >= 0)
-            part->status = name_may(job->loop->bridge, use, part->topic);
+        else
+            part->status =
+                part->topic.len < 0 ? ST_UNKNOWN_ID : name_may(job->loop->bridge, use, part->topic);
         if (part->status || !t || !job->read.has_offsets || part->partition < 0 ||
             (uint32_t)part->partition >= t->facts.partitions_count)
             continue;
         const struct topic_incarnation topic = {t->name, t->facts.topic_id, t->facts.created_us};
         part->offset = offsets_table_get(table, job->call->group, &topic, (uint32_t)part->partition);
+        part->id = t->facts.id;
     }
     offsets_topic_unlock(job->loop->bridge);
+
+    for (int32_t i = 0; job->gives_metadata && i < job->call->parts_count; i++) {
+        struct backend_committed_part *part = &job->call->parts[i];
+        if (!part->status && part->offset >= 0)
+            part->status = offset_metadata_give(job->loop->bridge, job->call, &part->id, part);
+    }
 }
 
 static void committed_finish(struct committed_job *job, enum status st) {
@@ -174,9 +191,19 @@ static void committed_on_topic_read(struct op *op) {
 
 static void committed_read_topic(struct committed_job *job) {
     job->read.deadline_ms = job->call->deadline_ms;
-    /* to check permissions; topic_look_up has checked parts */
-    job->read.needs_listing = job->call->user && !job->parts;
+    job->gives_metadata = external_offsets_supported(job->loop, STR_NULL);
+    /* to check permissions and ids; topic_look_up has checked parts */
+    const bool has_ids = !job->call->all && job->call->parts_count > 0 && job->call->parts[0].topic.len < 0;
+    job->read.needs_listing = (job->call->user || has_ids) && !job->parts;
     offsets_topic_read(job->loop, &job->read, committed_on_topic_read);
+}
+
+/*
+ * Whether a list of all offsets has this part with its error. Otherwise the whole list fails (D12-13).
+ * Java's admin client leaves such a part out. That is safe only while no tool can get the partition's end (D12-44).
+ */
+static bool list_may_lack(const struct committed_job *job, const struct external_offset *part) {
+    return job->is_listed ? job->is_for_mirror : part->is_offline;
 }
 
 static void committed_on_read(struct op *op) {
@@ -185,25 +212,28 @@ static void committed_on_read(struct op *op) {
     int32_t found = 0;
     for (int32_t i = 0; i < job->parts_count; i++) {
         const struct external_offset *from = &job->parts[i];
-        if (all && from->status) { /* D12-13: an incomplete list is an error */
+        if (all && from->status && !list_may_lack(job, from)) {
             committed_end(job, from->status);
             return;
         }
         if (all) {
-            if (from->offset >= 0)
+            if (from->status || from->offset >= 0)
                 job->parts[found++] = *from;
             continue;
         }
         struct backend_committed_part *to = &job->call->parts[i];
         to->status = from->status;
         to->offset = to->status ? -1 : from->offset;
+        to->id = from->id;
         missing |= !to->status && to->offset < 0;
+        found += to->offset >= 0;
     }
+    job->read.is_for_metadata = !missing;
     if (all)
         job->parts_count = found;
-    if (job->is_listed)
+    if (job->is_listed || (all && !listing_find(job->read.listing, STR(OFFSETS_TOPIC))))
         committed_finish(job, ST_OK);
-    else if (missing)
+    else if (missing || found > 0)
         committed_read_topic(job);
     else
         committed_end(job, ST_OK);
@@ -220,19 +250,35 @@ static void committed_read(struct committed_job *job) {
     external_offsets_start(job->loop, &job->external, committed_on_read);
 }
 
-/* Reads every partition of the topics that have the group. */
+/* Iggy cannot list the offsets of a group, so each partition of a topic that has the group is read. */
+static enum status topic_add(struct committed_job *job, int32_t index) {
+    const struct listed_topic *topic = &job->read.listing->topics[index];
+    enum status st = topic_may(job, topic);
+    if (st == ST_DENIED)
+        return ST_OK;
+
+    for (uint32_t p = 0; !st && p < topic->facts.partitions_count; p++)
+        st = part_add(job, topic->name, (int32_t)p, -1);
+    return st;
+}
+
+static void committed_read_topics(struct committed_job *job, const struct scanned_topic *topics) {
+    enum status st = ST_OK;
+    for (const struct scanned_topic *t = topics; !st && t; t = t->next)
+        st = topic_add(job, t->topic);
+    if (st)
+        committed_end(job, st);
+    else
+        committed_read(job);
+}
+
 static void committed_on_scanned(struct op *op) {
     const struct group_scan *scan = container_of(op, struct group_scan, op);
     struct committed_job *job = container_of(op, struct committed_scan, scan.op)->job;
     enum status st = op->status;
     job->read.listing = scan->listing;
-    for (int32_t t = 0; !st && t < scan->listing->topics_count; t++) {
-        const struct listed_topic *topic = &scan->listing->topics[t];
-        enum status may = scan->has_group[t] ? topic_may(job, topic) : ST_DENIED;
-        st = may == ST_DENIED ? ST_OK : may;
-        for (uint32_t p = 0; !may && !st && p < topic->facts.partitions_count; p++)
-            st = part_add(job, topic->name, (int32_t)p, -1);
-    }
+    for (int32_t t = 0; !st && t < scan->listing->topics_count; t++)
+        st = scan->has_group[t] ? topic_add(job, t) : ST_OK;
     if (st)
         committed_end(job, st);
     else
@@ -250,6 +296,30 @@ static void committed_scan_topics(struct committed_job *job) {
     job->scan->scan.group = job->call->group;
     job->scan->scan.deadline_ms = job->call->deadline_ms;
     group_scan_start(job->loop, &job->scan->scan, committed_on_scanned);
+}
+
+static void committed_on_index(struct op *op) {
+    struct committed_job *job = container_of(op, struct committed_job, lookup.op);
+    struct group_index *index = job->lookup.index;
+    if (op->status) {
+        committed_end(job, op->status);
+    } else if (!index) {
+        committed_scan_topics(job);
+    } else {
+        const struct scanned_group *g = group_index_find(index, job->call->group);
+        job->read.listing = index->listing;
+        index->listing->refs++;
+        committed_read_topics(job, g ? g->topics : nullptr);
+        group_index_unref(index);
+    }
+}
+
+static void committed_find_topics(struct committed_job *job) {
+    const struct backend_committed *call = job->call;
+    job->lookup = (struct group_index_lookup){
+        .newer_than_ms = call->asked_ms > 0 ? call->asked_ms : loop_now_ms(job->loop->loop),
+        .deadline_ms = call->deadline_ms};
+    group_index_get(job->loop, &job->lookup, committed_on_index);
 }
 
 void iggy_committed_op(struct backend *backend, struct backend_committed *call) {
@@ -278,13 +348,14 @@ void iggy_committed_op(struct backend *backend, struct backend_committed *call) 
     else if (!external)
         committed_read_topic(job);
     else if (call->all)
-        committed_scan_topics(job);
+        committed_find_topics(job);
     else
         committed_read(job);
 }
 
 void committed_read_listed(struct bridge_loop *l, struct backend_committed *call,
-                           const struct offsets_topic_read *read, const struct scanned_topic *topics) {
+                           const struct offsets_topic_read *read, const struct scanned_topic *topics,
+                           bool is_for_mirror) {
     assert(call->all && read->listing);
     op_start(&call->op, NULL);
     const bool is_late = loop_now_ms(l->loop) >= call->deadline_ms;
@@ -297,17 +368,9 @@ void committed_read_listed(struct bridge_loop *l, struct backend_committed *call
     *job = (struct committed_job){.loop = l,
                                   .call = call,
                                   .read = {.has_offsets = read->has_offsets, .listing = read->listing},
-                                  .is_listed = true};
+                                  .is_listed = true,
+                                  .is_for_mirror = is_for_mirror,
+                                  .gives_metadata = is_for_mirror && external_offsets_supported(l, STR_NULL)};
     read->listing->refs++;
-
-    enum status st = ST_OK;
-    for (const struct scanned_topic *t = topics; t; t = t->next) {
-        const struct listed_topic *topic = &read->listing->topics[t->topic];
-        for (uint32_t p = 0; !st && p < topic->facts.partitions_count; p++)
-            st = part_add(job, topic->name, (int32_t)p, -1);
-    }
-    if (st)
-        committed_end(job, st);
-    else
-        committed_read(job);
+    committed_read_topics(job, topics);
 }

@@ -4,6 +4,9 @@
 #include <xxhash.h>
 
 #include "backend/iggy/core/abilities.h"
+#include "backend/iggy/groups/last_commits.h"
+#include "backend/iggy/metadata/replica_watch.h"
+#include "base/logging.h"
 #include "base/mem.h"
 #include "iggy/errors.h"
 #include "net/loop.h"
@@ -37,6 +40,8 @@ struct offset_request {
     struct topic_metadata *metadata; /* a counted reference */
     bool refreshed;                  /* the metadata are newer than the call */
     bool group_created;
+    struct last_commit change;
+    bool compares; /* `request` reads the offset that the part would store */
     struct link creating_link;
     struct link waiting; /* offset_request.waiting_link: they wait for the group that this request creates */
     struct link waiting_link;
@@ -54,6 +59,7 @@ struct offset_request {
 static void queue_run(struct offset_queue *queue);
 static void request_on_metadata(struct op *op);
 static void request_on_answer(struct op *op);
+static void request_log_unreadable(const struct offset_request *r, enum status st);
 
 struct str external_group_name(struct str group, char out[IGGY_NAME_BYTES_MAX]) {
     const int32_t prefix = (int32_t)sizeof EXTERNAL_GROUP_PREFIX - 1;
@@ -93,14 +99,18 @@ static void call_on_deadline(struct timer *t) {
     call_advance(call);
 }
 
-void external_offsets_start(struct bridge_loop *l, struct external_offsets_call *call, op_fn *done) {
+static uint64_t call_group_hash(const struct external_offsets_call *call) {
+    return XXH3_64bits(call->group.ptr, call->group.len > 0 ? (size_t)call->group.len : 0);
+}
+
+static void call_begin(struct op *op) {
+    struct external_offsets_call *call = container_of(op, struct external_offsets_call, begin);
+    struct bridge_loop *l = call->loop;
     struct external_offsets *all = l->external_offsets;
     struct offset_queue *queue = call->reads ? &all->reads : &all->changes;
-    uint64_t group_hash = XXH3_64bits(call->group.ptr, call->group.len > 0 ? (size_t)call->group.len : 0);
+    uint64_t group_hash = call_group_hash(call);
     enum status st = timer_set(loop_timers(l->loop), &call->timer, call_on_deadline, call->deadline_ms);
-    op_init(&call->op, l->loop, done);
-    op_start(&call->op, NULL);
-    call->loop = l;
+    call->began_ms = loop_now_ms(l->loop);
     op_join_init(&call->join);
     for (int32_t i = 0; i < call->parts_count; i++) {
         struct external_offset *part = &call->parts[i];
@@ -118,6 +128,26 @@ void external_offsets_start(struct bridge_loop *l, struct external_offsets_call 
     }
     queue_run(queue);
     call_advance(call);
+}
+
+/* Only a later write of the same session makes Iggy refuse a delayed one (G-72). The mirror has one loop anyway. */
+static struct bridge_loop *call_home(struct bridge_loop *l, const struct external_offsets_call *call) {
+    struct bridge *b = l->bridge;
+    if (call->reads || b->settings.has_cluster_log)
+        return l;
+    return &b->per_loop[call_group_hash(call) % (uint64_t)b->settings.loops_count];
+}
+
+void external_offsets_start(struct bridge_loop *l, struct external_offsets_call *call, op_fn *done) {
+    op_init(&call->op, l->loop, done);
+    op_start(&call->op, NULL);
+    call->loop = call_home(l, call);
+    op_init(&call->begin, call->loop->loop, call_begin);
+
+    if (call->loop == l)
+        call_begin(&call->begin);
+    else
+        loop_post(&call->begin);
 }
 
 /* ---- queues ---- */
@@ -170,7 +200,9 @@ static void queue_run(struct offset_queue *queue) {
         list_init(&r->later);
         list_push_tail(&queue->flight[part->key % BUCKETS], &r->link);
         queue->flight_count++;
-        request_look_up(r, 0);
+
+        /* The server gets the name, and our listener does not check the partition's incarnation for a read. */
+        request_look_up(r, part->call->reads && part->topic.len < 0 ? part->call->began_ms : 0);
     }
 }
 
@@ -179,11 +211,15 @@ static void queue_run(struct offset_queue *queue) {
 static void request_end(struct offset_request *r, enum status st) {
     struct offset_queue *queue = r->queue;
     struct external_offset *part = r->part;
-    if (part->call->reads && (st == ST_NOT_FOUND || st == ST_UNKNOWN_ID || st == ST_NO_GROUP)) {
+    if (part->call->reads && (st == ST_NOT_FOUND || st == ST_NO_GROUP)) {
         part->offset = -1;
         st = ST_OK;
     }
     part->status = st;
+    if (!st && r->metadata)
+        part->id = r->metadata->facts.id;
+    if (!st && !part->call->reads && part->offset >= 0)
+        last_commits_confirm(part->call->loop->bridge->last_commits, &r->change, part->offset);
 
     /* Later changes of this offset are older than all in the queue. */
     list_move_all(&r->later, &queue->waiting);
@@ -204,6 +240,8 @@ static void request_send(struct offset_request *r, op_fn *done, uint32_t code, c
         (struct iggy_request){.deadline_ms = r->part->call->deadline_ms, .is_patient = r->is_patient};
     if (done == request_on_answer)
         r->request.context = r->metadata->partitions[r->part->partition].context;
+    if (done == request_on_answer && r->part->call->reads)
+        r->request.replicas = r->metadata->partitions[r->part->partition].replicas;
     bridge_call(r->part->call->loop, &r->request, code, body, done);
 }
 
@@ -214,7 +252,7 @@ static void request_start(struct offset_request *r) {
         .stream = iggy_by_name(r->metadata->stream),
         .topic = iggy_by_name(r->metadata->topic),
         .partition = {.present = true, .id = (uint32_t)part->partition}};
-    if (r->part->call->reads) {
+    if (r->part->call->reads || r->compares) {
         r->body.get = get;
         request_send(r, request_on_answer, IGGY_CMD_get_consumer_offset, &r->body);
     } else if (part->offset < 0) {
@@ -226,6 +264,30 @@ static void request_start(struct offset_request *r) {
             get.consumer, get.stream, get.topic, get.partition, (uint64_t)part->offset, IGGY_ACK_QUORUM};
         request_send(r, request_on_answer, IGGY_CMD_store_consumer_offset, &r->body);
     }
+}
+
+/* Only the first attempt of a store may be a repetition: a later one follows a refusal. */
+static void request_begin(struct offset_request *r) {
+    struct external_offset *part = r->part;
+    const struct external_offsets_call *call = part->call;
+    const struct bridge *b = call->loop->bridge;
+
+    /* A read that waited here would use up the time of the other groups in its request or listing (D12-44). */
+    part->is_offline = call->reads && !b->settings.has_cluster_log &&
+                       replica_watch_is_offline(b->replica_watch, r->metadata->name, &r->metadata->facts.id,
+                                                part->partition);
+    if (part->is_offline) {
+        request_log_unreadable(r, ST_UNAVAILABLE);
+        request_end(r, ST_UNAVAILABLE);
+        return;
+    }
+
+    if (!call->reads) {
+        const int64_t last = last_commits_begin(call->loop->bridge->last_commits, call->group,
+                                                &r->metadata->facts.id, part->partition, &r->change);
+        r->compares = !r->refreshed && last >= 0 && last == part->offset;
+    }
+    request_start(r);
 }
 
 /* The metadata may be outdated: reads them again. Returns false if that was done before. */
@@ -241,15 +303,17 @@ static void request_on_metadata(struct op *op) {
     struct offset_request *r = container_of(op, struct offset_request, lookup.op);
     int32_t partition = r->part->partition;
     r->metadata = r->lookup.metadata;
+    if (op->status == ST_DENIED && request_refresh(r)) /* a recreated topic has other grants */
+        return;
     if (op->status)
         request_end(r, op->status);
     else if (partition >= 0 && (uint32_t)partition < r->metadata->partitions_count)
-        request_start(r);
+        request_begin(r);
     else if (partition < 0 || !request_refresh(r))
         request_end(r, ST_NOT_FOUND);
 }
 
-static enum status request_take_offset(struct offset_request *r) {
+static enum status request_take_offset(const struct offset_request *r, int64_t *out) {
     struct iggy_get_consumer_offset_res res;
     struct arena a;
     arena_init(&a, NULL, 0, DECODED_BYTES_MAX);
@@ -258,7 +322,7 @@ static enum status request_take_offset(struct offset_request *r) {
     if (!st && res.found && res.stored_offset > INT64_MAX)
         st = ST_REFUSED;
     if (!st)
-        r->part->offset = res.found ? (int64_t)res.stored_offset : -1;
+        *out = res.found ? (int64_t)res.stored_offset : -1;
     return st;
 }
 
@@ -299,8 +363,40 @@ static void request_create_group(struct offset_request *r) {
 
 /* ---- answers ---- */
 
+/* A read that has failed proves nothing, so the store follows, and its result counts. */
+static void request_on_compared(struct offset_request *r) {
+    int64_t stored = -1;
+    const bool is_read = !r->request.op.status && r->request.code == 0 && !request_take_offset(r, &stored);
+    r->compares = false;
+    if (is_read && stored == r->part->offset)
+        request_end(r, ST_OK);
+    else
+        request_start(r);
+}
+
+/* D12-13. With one node, the cluster log would be unavailable too. */
+static void request_log_unreadable(const struct offset_request *r, enum status st) {
+    const struct external_offsets_call *call = r->part->call;
+    const struct iggy_backend_settings *settings = &call->loop->bridge->settings;
+    if (!call->is_patient || call->loop->stopping || settings->has_cluster_log ||
+        iggy_cluster_nodes_count(settings->cluster) < 2)
+        return;
+
+    log_line_limited(
+        LOG_WARN, "iggy",
+        "a partition is unavailable with its committed offset, so a consumer that has it cannot start",
+        LSTR("group", call->group), LSTR("topic", r->metadata->name), LINT("partition", r->part->partition),
+        LTEXT("cause", status_text(st)),
+        LTEXT("remedy", "IGGY_KAFKA_CLUSTER=on keeps offsets outside their partitions"));
+}
+
 static void request_on_answer(struct op *op) {
     struct offset_request *r = container_of(op, struct offset_request, request.op);
+    if (r->compares) {
+        request_on_compared(r);
+        return;
+    }
+
     bool reads = r->part->call->reads, stores = !reads && r->part->offset >= 0;
     uint32_t code = op->status == ST_OK ? r->request.code : 0;
     enum status st = bridge_status(&r->request, IGGY_CALL_OFFSETS);
@@ -320,7 +416,9 @@ static void request_on_answer(struct op *op) {
     }
     if (st == ST_NO_GROUP && !reads)
         st = stores ? ST_UNAVAILABLE : ST_OK; /* D12-3 */
-    request_end(r, reads && !st ? request_take_offset(r) : st);
+    if (reads && (st == ST_UNAVAILABLE || st == ST_TIMED_OUT))
+        request_log_unreadable(r, st);
+    request_end(r, reads && !st ? request_take_offset(r, &r->part->offset) : st);
 }
 
 /* ---- one for each loop ---- */

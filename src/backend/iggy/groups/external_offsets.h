@@ -4,8 +4,11 @@
  *   external_offsets_start: each offset -> queue -> topic_look_up -> store, delete or get -> done
  *                                                                     | no such group: create_group, and store again
  *
+ * A store that repeats this gateway's last one begins with a get, and ends there if Iggy has the offset (D12-40).
+ *
  * A change can take several requests, so the next change of the same offset waits until it has ended. No
- * other offset waits for it. Everything runs on the loop.
+ * other offset waits for it. A read runs on the caller's loop. All changes of a group run on one loop, and so in one
+ * session.
  */
 #ifndef BACKEND_IGGY_EXTERNAL_OFFSETS_H
 #define BACKEND_IGGY_EXTERNAL_OFFSETS_H
@@ -21,10 +24,11 @@ struct str external_group_name(struct str group, char out[IGGY_NAME_BYTES_MAX]);
 
 struct external_offsets_call;
 
-/* One offset. Small, because a call may have tens of thousands. */
+/* One offset. Small, because a call may have tens of thousands. With an offset it gets the id of its topic. */
 struct external_offset {
     struct backend_part;
-    int64_t offset; /* in: store it; negative: delete it. out, of a read: -1: no offset, group or topic */
+    int64_t offset;  /* in: store it; negative: delete it. out, of a read: -1: no offset, group or topic */
+    bool is_offline; /* out, of a read with ST_UNAVAILABLE: Metadata shows the partition without a leader */
 
     struct external_offsets_call *call; /* the rest is external_offsets.c's */
     uint64_t key;
@@ -47,6 +51,8 @@ struct external_offsets_call {
     int32_t parts_count;
 
     struct bridge_loop *loop; /* the rest is external_offsets.c's */
+    struct op begin;
+    int64_t began_ms;
     struct timer timer;
     struct op_join join; /* of the parts */
 };

@@ -1,11 +1,15 @@
 /*
- *   iggy_groups_op -> group_scan -> offsets_topic_read -> done
- *                                                      `-> [to_delete: offsets_topic_append] -> done
- *                                                      `-> [with_offsets: committed_read_listed ..] -> done
+ *   iggy_groups_op -> group_index or group_scan -> offsets_topic_read -> done
+ *                                                    `-> [to_delete: offsets_topic_append] -> done
+ *                                                    `-> [with_offsets: committed_read_listed ..] -> done
+ *
+ * Deletions and the import of the mirror destroy offsets, so they always have a scan of their own.
  */
 #include "backend/iggy/groups/committed.h"
 #include "backend/iggy/groups/external_offsets.h"
+#include "backend/iggy/groups/group_index.h"
 #include "backend/iggy/groups/group_offsets.h"
+#include "backend/iggy/groups/last_commits.h"
 #include "base/mem.h"
 #include "base/search.h"
 #include "net/fan_out.h"
@@ -20,7 +24,8 @@ struct group_reader {
 };
 
 struct stored_groups_job {
-    struct group_scan scan;
+    struct group_index_lookup lookup;
+    struct group_scan scan; /* with an index, it only collects the names */
     struct bridge_loop *loop;
     struct backend_groups *call;
     group_filter_fn *reads;
@@ -34,6 +39,7 @@ struct stored_groups_job {
 static void groups_end(struct stored_groups_job *job, enum status st) {
     struct backend_groups *call = job->call;
     call->status = st;
+    group_index_unref(job->lookup.index);
     listing_unref(job->read.listing);
     mem_free(job->scan.has_group);
     sorted_release(&job->scan.names);
@@ -58,11 +64,15 @@ static enum status groups_give(struct stored_groups_job *job) {
 
     const struct offsets_table *table = offsets_topic_lock(job->loop->bridge);
     const size_t count = call->wanted ? (size_t)call->wanted_count : table->groups.count;
-    for (size_t i = 0; !st && job->read.has_offsets && i < count; i++) {
+    for (size_t i = 0; !st && (job->read.has_offsets || shows_all) && i < count; i++) {
         struct str name = call->wanted ? call->wanted[i] : offsets_table_group(table, i);
         if (shows_all ? offsets_table_has(table, name)
                       : offsets_table_each(table, name, entry_exists, job->read.listing) == ST_EXISTS)
             st = group_scan_add_name(&job->scan, name) ? ST_OK : ST_NO_MEMORY;
+    }
+    for (size_t i = 0; !st && shows_all && !call->wanted && i < table->metadata.groups.count; i++) {
+        const struct offset_metadata_group *g = table->metadata.groups.rows[i];
+        st = group_scan_add_name(&job->scan, g->name) ? ST_OK : ST_NO_MEMORY;
     }
     offsets_topic_unlock(job->loop->bridge);
 
@@ -103,7 +113,7 @@ static bool reader_begin(struct fan_out *fan, void *worker, int32_t item) {
     reader->call = (struct backend_committed){
         .arena = all->call->arena, .deadline_ms = all->call->deadline_ms, .group = g->name, .all = true};
     op_init(&reader->call.op, all->loop->loop, reader_on_read);
-    committed_read_listed(all->loop, &reader->call, &all->read, g->topics);
+    committed_read_listed(all->loop, &reader->call, &all->read, g->topics, all->is_mirrored);
     return true;
 }
 
@@ -184,6 +194,38 @@ static void groups_on_scanned(struct op *op) {
         groups_read_topic(job);
 }
 
+static enum status groups_take_index(struct stored_groups_job *job) {
+    const struct backend_groups *call = job->call;
+    const struct group_index *index = job->lookup.index;
+    job->read.listing = index->listing;
+    index->listing->refs++;
+
+    const size_t count = call->wanted ? (size_t)call->wanted_count : index->groups.count;
+    for (size_t i = 0; i < count; i++) {
+        const struct scanned_group *found =
+            call->wanted ? group_index_find(index, call->wanted[i]) : index->groups.rows[i];
+        if (!found)
+            continue;
+
+        struct scanned_group *copy = group_scan_add_name(&job->scan, found->name);
+        if (!copy)
+            return ST_NO_MEMORY;
+        copy->topics = found->topics;
+    }
+    return ST_OK;
+}
+
+static void groups_on_index(struct op *op) {
+    struct stored_groups_job *job = container_of(op, struct stored_groups_job, lookup.op);
+    const enum status st = job->lookup.index ? groups_take_index(job) : op->status;
+    if (st)
+        groups_end(job, st);
+    else if (job->lookup.index)
+        groups_read_topic(job);
+    else
+        group_scan_start(job->loop, &job->scan, groups_on_scanned);
+}
+
 static void groups_start(struct bridge_loop *l, struct backend_groups *call, group_filter_fn *reads,
                          bool is_mirrored) {
     struct stored_groups_job *job = mem_take_zeroed(1, sizeof *job);
@@ -210,7 +252,17 @@ static void groups_start(struct bridge_loop *l, struct backend_groups *call, gro
         groups_read_topic(job);
         return;
     }
-    group_scan_start(l, &job->scan, groups_on_scanned);
+
+    if (job->scan.delete_group)
+        last_commits_forget(l->bridge->last_commits, call->to_delete);
+    if (job->scan.delete_group || is_mirrored) {
+        group_scan_start(l, &job->scan, groups_on_scanned);
+        return;
+    }
+
+    job->lookup = (struct group_index_lookup){
+        .newer_than_ms = loop_now_ms(l->loop), .deadline_ms = call->deadline_ms, .needs_all = !call->wanted};
+    group_index_get(l, &job->lookup, groups_on_index);
 }
 
 void iggy_groups_op(struct backend *b, struct backend_groups *g) {

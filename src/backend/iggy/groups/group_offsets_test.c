@@ -753,7 +753,7 @@ TEST(deleted_offsets_of_external_groups_need_no_newer_metadata) {
     rig_run(&rig, age_metadata, &age_ms);
     int before = fake_seen(&rig.server, IGGY_CMD_get_topic);
     CHECK_EQ(commit_one("g", "orders", 0, -1), ST_OK);
-    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_get_topic), before + 1); /* for the topic of offsets */
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_get_topic), before + 2); /* for __kafka_offsets: write, read */
     rig_close(&rig);
 }
 

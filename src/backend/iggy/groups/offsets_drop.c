@@ -29,14 +29,7 @@ static enum status offset_delete(void *user, const struct topic_incarnation *top
 }
 
 /* The label of a mirror says that no client has changed the group. */
-static enum status group_drop_offsets(struct offsets_drop *drop, const struct offsets_table *table,
-                                      struct str group) {
-    enum status st = offsets_message_begin(&drop->message, group);
-    if (!st)
-        st = offsets_table_each(table, group, offset_delete, drop);
-    if (st || drop->message.topic.name.len < 0)
-        return st;
-
+static enum status drop_send(struct offsets_drop *drop) {
     struct drop_append *a = mem_take(sizeof *a);
     if (!a)
         return ST_NO_MEMORY;
@@ -48,6 +41,29 @@ static enum status group_drop_offsets(struct offsets_drop *drop, const struct of
     return ST_OK;
 }
 
+static enum status group_drop_offsets(struct offsets_drop *drop, const struct offsets_table *table,
+                                      struct str group) {
+    enum status st = offsets_message_begin(&drop->message, group);
+    if (!st)
+        st = offsets_table_each(table, group, offset_delete, drop);
+    return st || drop->message.topic.name.len < 0 ? st : drop_send(drop);
+}
+
+static enum status group_drop_metadata(struct offsets_drop *drop, const struct offset_metadata_group *g) {
+    enum status st = offsets_message_begin_metadata(&drop->message, g->name);
+    bool has_rows = false;
+    for (size_t i = 0; !st && i < g->rows.count; i++) {
+        struct offset_metadata m = *(const struct offset_metadata *)g->rows.rows[i];
+        if (!uuid_equal(&m.topic, &drop->id))
+            continue;
+
+        m.text = STR("");
+        st = offsets_message_put_metadata(&drop->message, &m);
+        has_rows = true;
+    }
+    return st || !has_rows ? st : drop_send(drop);
+}
+
 static void drop_on_read(struct op *op) {
     struct offsets_drop *drop = container_of(op, struct offsets_drop, read.op);
     const struct offsets_table *table = offsets_topic_lock(drop->loop->bridge);
@@ -56,6 +72,10 @@ static void drop_on_read(struct op *op) {
     /* The last group goes first, because removing a group moves all later ones in the sorted table. */
     for (size_t i = table->groups.count; !st && i > 0; i--) {
         st = group_drop_offsets(drop, table, offsets_table_group(table, i - 1));
+        offsets_message_release(&drop->message);
+    }
+    for (size_t i = table->metadata.groups.count; !st && i > 0; i--) {
+        st = group_drop_metadata(drop, table->metadata.groups.rows[i - 1]);
         offsets_message_release(&drop->message);
     }
 

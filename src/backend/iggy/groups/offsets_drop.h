@@ -1,4 +1,4 @@
-/* Removes the offsets of a deleted topic from __kafka_offsets, which would otherwise be copied for ever. */
+/* Removes the offsets and metadata of a deleted topic from __kafka_offsets, where they would otherwise be copied for ever. */
 #ifndef BACKEND_IGGY_OFFSETS_DROP_H
 #define BACKEND_IGGY_OFFSETS_DROP_H
 
@@ -9,6 +9,7 @@
 struct offsets_drop {
     struct op op;                   /* the status of the read, or of an append that has failed */
     struct topic_incarnation topic; /* in: Iggy has confirmed its deletion. The name is borrowed */
+    struct uuid id;                 /* in: Kafka's id of that topic */
     int64_t deadline_ms;            /* in; monotonic */
 
     /* private */

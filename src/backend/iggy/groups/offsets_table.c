@@ -9,12 +9,19 @@
 #define ENTRY_BYTES       12 /* partition, offset */
 #define KIND_OFFSETS      1
 #define KIND_DELETE_GROUP 2
+#define KIND_METADATA     3
+#define VERSION_MAX       2
 #define MESSAGE_BYTES_MAX ((size_t)1 << 30)
 #define ROOM_MIN          8
 #define BLOCK_OFFSETS     8
 #define TOPIC_BYTES       48 /* what offsets_table.bytes counts for a topic, without its name and offsets */
 
-static const uint8_t magic[MAGIC_BYTES] = {'k', 'g', 'o', 1}; /* 1: the version */
+static const uint8_t magic[MAGIC_BYTES - 1] = {'k', 'g', 'o'}; /* the version follows */
+
+/* A gateway that lacks a version neither copies nor trims, so it cannot destroy the rows of that version. */
+static uint8_t version_of_kind(uint64_t kind) {
+    return kind == KIND_METADATA ? VERSION_MAX : 1;
+}
 
 struct offsets_block {
     uint32_t number; /* the first partition, divided by BLOCK_OFFSETS; first, for compare_u32 */
@@ -54,6 +61,8 @@ static enum status message_begin(struct offsets_message *w, uint8_t kind, struct
     wbuf_init(&w->out, MESSAGE_BYTES_MAX);
     enum status st = wbuf_put(&w->out, magic, sizeof magic);
     if (!st)
+        st = put_le(w, version_of_kind(kind), 1);
+    if (!st)
         st = put_le(w, kind, 1);
     return st ? st : put_text(w, group);
 }
@@ -64,6 +73,22 @@ enum status offsets_message_begin(struct offsets_message *w, struct str group) {
 
 enum status offsets_message_delete_group(struct offsets_message *w, struct str group) {
     return message_begin(w, KIND_DELETE_GROUP, group);
+}
+
+enum status offsets_message_begin_metadata(struct offsets_message *w, struct str group) {
+    return message_begin(w, KIND_METADATA, group);
+}
+
+enum status offsets_message_put_metadata(struct offsets_message *w, const struct offset_metadata *m) {
+    assert(m->partition >= 0 && m->text.len >= 0 && m->text.len <= UINT16_MAX);
+    enum status st = wbuf_put(&w->out, m->topic.b, sizeof m->topic.b);
+    if (!st)
+        st = put_le(w, (uint32_t)m->partition, 4);
+    if (!st)
+        st = put_le(w, (uint64_t)m->offset, 8);
+    if (!st)
+        st = put_le(w, (uint32_t)m->leader_epoch, 4);
+    return st ? st : put_text(w, m->text);
 }
 
 bool topic_is_same(const struct topic_incarnation *a, const struct topic_incarnation *b) {
@@ -309,16 +334,55 @@ static enum status offsets_apply(struct offsets_table *k, struct str group, stru
     return st;
 }
 
-static bool get_head(struct rbuf *in, uint64_t *kind, struct str *group) {
-    if (rbuf_left(in) < MAGIC_BYTES || memcmp(in->at, magic, MAGIC_BYTES) != 0)
+static bool get_metadata(struct rbuf *in, struct offset_metadata *out) {
+    uint64_t partition, offset, epoch, len;
+    if (rbuf_left(in) < sizeof out->topic.b)
         return false;
+    memcpy(out->topic.b, in->at, sizeof out->topic.b);
+    in->at += sizeof out->topic.b;
+
+    if (!get_le(in, 4, &partition) || !get_le(in, 8, &offset) || !get_le(in, 4, &epoch) ||
+        !get_le(in, 2, &len) || rbuf_left(in) < len || partition >= TABLE_PARTITIONS_MAX)
+        return false;
+    *out = (struct offset_metadata){out->topic, (int32_t)partition, (int32_t)epoch, (int64_t)offset,
+                                    (struct str){(const char *)in->at, (int32_t)len}};
+    in->at += len;
+    return true;
+}
+
+static bool metadata_are_good(struct rbuf in) {
+    for (struct offset_metadata m; rbuf_left(&in) > 0;)
+        if (!get_metadata(&in, &m))
+            return false;
+    return true;
+}
+
+static enum status metadata_apply(struct offsets_table *k, struct str group, struct rbuf in) {
+    enum status st = metadata_are_good(in) ? ST_OK : ST_INVALID;
+    for (struct offset_metadata m; !st && get_metadata(&in, &m);)
+        st = offset_metadata_set(&k->metadata, group, &m);
+    return st;
+}
+
+static bool metadata_differ(const struct offsets_table *k, struct str group, struct rbuf in) {
+    for (struct offset_metadata m; get_metadata(&in, &m);)
+        if (offset_metadata_differs(&k->metadata, group, &m))
+            return true;
+    return false;
+}
+
+static bool get_head(struct rbuf *in, uint64_t *kind, struct str *group) {
+    if (rbuf_left(in) < MAGIC_BYTES || memcmp(in->at, magic, sizeof magic) != 0)
+        return false;
+    const uint8_t version = in->at[sizeof magic];
     in->at += MAGIC_BYTES;
-    return get_le(in, 1, kind) && get_text(in, TABLE_GROUP_BYTES_MAX, group);
+    return get_le(in, 1, kind) && version == version_of_kind(*kind) &&
+           get_text(in, TABLE_GROUP_BYTES_MAX, group);
 }
 
 bool offsets_message_is_newer(struct bytes message) {
-    return message.len >= MAGIC_BYTES && memcmp(message.ptr, magic, MAGIC_BYTES - 1) == 0 &&
-           message.ptr[MAGIC_BYTES - 1] > magic[MAGIC_BYTES - 1];
+    return message.len >= MAGIC_BYTES && memcmp(message.ptr, magic, sizeof magic) == 0 &&
+           message.ptr[sizeof magic] > VERSION_MAX;
 }
 
 struct str offsets_message_group(struct bytes message) {
@@ -329,7 +393,8 @@ struct str offsets_message_group(struct bytes message) {
 }
 
 int32_t offsets_message_mark(uint8_t out[OFFSETS_MARK_BYTES]) {
-    memcpy(out, magic, MAGIC_BYTES);
+    memcpy(out, magic, sizeof magic);
+    out[sizeof magic] = version_of_kind(KIND_OFFSETS);
     out[MAGIC_BYTES] = KIND_OFFSETS;
     le_set(out + MAGIC_BYTES + 1, 2, 1);
     out[MAGIC_BYTES + 3] = '-';
@@ -341,7 +406,11 @@ bool offsets_table_differs(const struct offsets_table *k, struct bytes message) 
     struct topic_incarnation topic;
     uint64_t kind, count, partition, offset;
     struct str group;
-    if (!get_head(&in, &kind, &group) || !entries_are_good(in))
+    if (!get_head(&in, &kind, &group))
+        return false;
+    if (kind == KIND_METADATA)
+        return metadata_are_good(in) && metadata_differ(k, group, in);
+    if (!entries_are_good(in))
         return false;
     if (kind != KIND_OFFSETS)
         return kind == KIND_DELETE_GROUP && rbuf_left(&in) == 0 && offsets_table_has(k, group);
@@ -364,11 +433,14 @@ enum status offsets_table_apply(struct offsets_table *k, struct bytes message) {
         return ST_INVALID;
     if (kind == KIND_OFFSETS)
         return offsets_apply(k, group, in);
+    if (kind == KIND_METADATA)
+        return metadata_apply(k, group, in);
     if (kind != KIND_DELETE_GROUP || rbuf_left(&in) > 0)
         return ST_INVALID;
     struct table_group *g = sorted_find(&k->groups, compare_str, &group);
     if (g)
         group_drop(k, g);
+    offset_metadata_drop_group(&k->metadata, group);
     return ST_OK;
 }
 
@@ -412,7 +484,11 @@ enum status offsets_table_each(const struct offsets_table *k, struct str group, 
 }
 
 bool offsets_table_has(const struct offsets_table *k, struct str group) {
-    return sorted_find(&k->groups, compare_str, &group) != NULL;
+    return sorted_find(&k->groups, compare_str, &group) || offset_metadata_of_group(&k->metadata, group);
+}
+
+int64_t offsets_table_bytes(const struct offsets_table *k) {
+    return k->bytes + k->metadata.bytes;
 }
 
 struct str offsets_table_group(const struct offsets_table *k, size_t number) {
@@ -424,4 +500,5 @@ void offsets_table_clear(struct offsets_table *k) {
         group_drop(k, k->groups.rows[k->groups.count - 1]);
     sorted_release(&k->groups);
     k->bytes = 0;
+    offset_metadata_clear(&k->metadata);
 }

@@ -5,6 +5,7 @@
 #ifndef BACKEND_IGGY_V0_11_OFFSETS_TABLE_H
 #define BACKEND_IGGY_V0_11_OFFSETS_TABLE_H
 
+#include "backend/iggy/groups/offset_metadata_table.h"
 #include "base/sorted.h"
 #include "base/wbuf.h"
 
@@ -27,7 +28,12 @@ struct offsets_table {
      * less where a group has few partitions of a topic, so that a short message cannot take much of it.
      */
     int64_t bytes;
+
+    struct offset_metadata_table metadata; /* also of offsets that Iggy keeps; it has its own size */
 };
+
+/* The size of the offsets and the metadata, which share a limit. */
+int64_t offsets_table_bytes(const struct offsets_table *k);
 
 /* Build a message: begin, put each offset (negative: delete it), end. Consecutive offsets of a topic share its name. Errors as wbuf_put. */
 struct offsets_message {
@@ -42,7 +48,11 @@ enum status offsets_message_put(struct offsets_message *w, const struct topic_in
 void offsets_message_end(struct offsets_message *w);     /* the message is w->out */
 void offsets_message_release(struct offsets_message *w); /* fine on zeroed and on released */
 
-/* Builds a whole message that deletes all offsets of the group. */
+/* The same for a message of metadata, which needs no end. A text has at most 65,535 bytes. */
+enum status offsets_message_begin_metadata(struct offsets_message *w, struct str group) MUST_USE;
+enum status offsets_message_put_metadata(struct offsets_message *w, const struct offset_metadata *m) MUST_USE;
+
+/* Builds a whole message that deletes all offsets of the group, and their metadata. */
 enum status offsets_message_delete_group(struct offsets_message *w, struct str group) MUST_USE;
 
 /* A message without offsets, for the group "-". Returns its size. */
@@ -53,7 +63,7 @@ int32_t offsets_message_mark(uint8_t out[OFFSETS_MARK_BYTES]);
 struct str offsets_message_group(struct bytes message);
 bool offsets_message_is_newer(struct bytes message);
 
-/* Whether the message has an offset or a deletion that the table does not have. */
+/* Whether the message has an offset, metadata or a deletion that the table does not have. */
 bool offsets_table_differs(const struct offsets_table *k, struct bytes message);
 
 /*
@@ -79,8 +89,8 @@ typedef enum status offsets_table_fn(void *user, const struct topic_incarnation 
 enum status offsets_table_each(const struct offsets_table *k, struct str group, offsets_table_fn *fn,
                                void *user) MUST_USE;
 
-bool offsets_table_has(const struct offsets_table *k, struct str group);
-/* Groups are in name order. number: below groups.count. */
+bool offsets_table_has(const struct offsets_table *k, struct str group); /* offsets or metadata */
+/* Groups with offsets are in name order. number: below groups.count. */
 struct str offsets_table_group(const struct offsets_table *k, size_t number);
 
 void offsets_table_clear(struct offsets_table *k); /* empty again; fine on zeroed */

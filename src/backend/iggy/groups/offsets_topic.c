@@ -16,12 +16,13 @@
 #include "backend/iggy/groups/group_offsets.h"
 #include "backend/iggy/groups/offsets_kind.h"
 #include "backend/iggy/metadata/parts_lookup.h"
+#include "base/clock.h"
 #include "base/limit.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "net/loop.h"
 
-#define COMMIT_METADATA_MS ((int64_t)1000) /* maximum age of the metadata that a commit uses */
+#define COMMIT_METADATA_MS ((int64_t)1000) /* maximum age of the metadata that a commit by id uses */
 #define CHANGE_BUCKETS     4096
 #define US_PER_MS          1000
 
@@ -29,7 +30,8 @@
 #define OFFSETS_TABLE_BYTES_MAX ((int64_t)248 << 20)
 #define UNREAD_BYTES_MAX        ((int64_t)512 << 10)
 #define FREE_SHARE              32 /* commits that a read has covered may add this share of the free bytes */
-#define COMMIT_READ_MS          1000 /* the timeout of the read that a commit waits for */
+#define BEHIND_PAUSE_MS         10000 /* so that an unreadable topic delays few commits */
+#define COMMIT_READ_MS          1000  /* the timeout of the read that a commit waits for */
 
 struct offsets_topic {
     struct topic_log_owner owner;
@@ -42,6 +44,11 @@ struct offsets_topic {
     _Atomic int64_t appended_bytes; /* of the commits that have ended */
     int64_t tried_bytes;            /* appended_bytes at the start of the last read that has ended */
     int64_t read_bytes;             /* the same for the last successful read */
+
+    /* For offsets_topic_is_behind, with the log's lock. */
+    uint64_t doubts_count;      /* the start, and each offsets_topic_set_behind */
+    uint64_t read_doubts_count; /* doubts_count at the start of the last successful read */
+    int64_t behind_after_ms;
 
     /* Only on the log's loop. Groups share a bucket, so that deleted groups need no memory. */
     bool foreign_logged;
@@ -108,9 +115,13 @@ static void read_on_listing(struct op *op) {
 
 static void read_on_round(struct op *op) {
     struct offsets_topic_read *read = container_of(op, struct offsets_topic_read, round.op);
+    struct offsets_topic *topic = read->loop->bridge->offsets_topic;
     read->has_offsets = offsets_topic_lock(read->loop->bridge)->groups.count > 0;
+    if (!op->status)
+        topic->read_doubts_count = MAX(topic->read_doubts_count, read->doubts_count);
+    topic->behind_after_ms = op->status ? loop_now_ms(op->loop) + BEHIND_PAUSE_MS : 0;
     offsets_topic_unlock(read->loop->bridge);
-    if (op->status || read->listing || !(read->has_offsets || read->needs_listing)) {
+    if (op->status || read->listing || read->is_for_metadata || !(read->has_offsets || read->needs_listing)) {
         op_complete(&read->op, op->status);
         return;
     }
@@ -124,13 +135,35 @@ void offsets_topic_read(struct bridge_loop *l, struct offsets_topic_read *read, 
     op_init(&read->op, l->loop, done);
     op_start(&read->op, NULL);
     read->loop = l;
+    offsets_topic_lock(l->bridge);
+    read->doubts_count = l->bridge->offsets_topic->doubts_count;
+    offsets_topic_unlock(l->bridge);
     topic_log_read_start(l->bridge->offsets_topic->log, &read->round, read->deadline_ms, read_on_round);
+}
+
+void offsets_topic_set_behind(struct bridge *b) {
+    offsets_topic_lock(b);
+    b->offsets_topic->doubts_count++;
+    offsets_topic_unlock(b);
+}
+
+bool offsets_topic_is_behind(struct bridge *b) {
+    const struct offsets_topic *topic = b->offsets_topic;
+    offsets_topic_lock(b);
+    const bool is_behind =
+        topic->read_doubts_count < topic->doubts_count && clock_ms() >= topic->behind_after_ms;
+    offsets_topic_unlock(b);
+    return is_behind;
 }
 
 /* ---- the limit ---- */
 
+int64_t offsets_topic_bytes_max(const struct bridge *b) {
+    return b->offsets_topic->bytes_max;
+}
+
 static int64_t table_bytes(struct bridge *b) {
-    const int64_t bytes = offsets_topic_lock(b)->bytes;
+    const int64_t bytes = offsets_table_bytes(offsets_topic_lock(b));
     offsets_topic_unlock(b);
     return bytes;
 }
@@ -196,6 +229,8 @@ static void commit_end(struct topic_commit *c, enum status st) {
     for (int32_t i = 0; i < call->parts_count; i++) {
         if (st && commit_has(c, &call->parts[i]))
             call->parts[i].status = c->deletes_only ? ST_UNAVAILABLE : st;
+        if (!call->parts[i].status && !c->deletes_only)
+            call->parts[i].id = c->topics[i]->facts.id;
         metadata_unref(c->topics[i]);
     }
     atomic_fetch_add(&c->loop->bridge->offsets_topic->appended_bytes, c->added_bytes);
@@ -265,7 +300,7 @@ static int64_t commit_measure(struct topic_commit *c, const struct offsets_table
 static bool commit_admit(struct topic_commit *c, bool has_just_read) {
     struct offsets_topic *topic = c->loop->bridge->offsets_topic;
     const struct offsets_table *table = topic_log_lock(topic->log);
-    const int64_t free_bytes = topic->bytes_max - table->bytes;
+    const int64_t free_bytes = topic->bytes_max - offsets_table_bytes(table);
     const int64_t unread_bytes = topic->admitted_bytes - topic->read_bytes;
     const int64_t untried_bytes = topic->admitted_bytes - topic->tried_bytes;
     assert(untried_bytes >= 0 && untried_bytes <= unread_bytes);
@@ -360,14 +395,14 @@ void offsets_topic_commit(struct bridge_loop *l, struct backend_commit *call, bo
     list_push_tail(&l->topic_commits, &c->link);
 
     /* For a deleted offset, external_offsets.c has already checked the metadata. */
-    c->lookup =
-        (struct parts_lookup){.parts = call->parts,
-                              .part_bytes = sizeof *call->parts,
-                              .parts_count = call->parts_count,
-                              .use = {call->user, ACTION_POLL},
-                              .newer_than_ms = deletes_only ? 0 : loop_now_ms(l->loop) - COMMIT_METADATA_MS,
-                              .deadline_ms = call->deadline_ms,
-                              .topics = c->topics};
+    c->lookup = (struct parts_lookup){.parts = call->parts,
+                                      .part_bytes = sizeof *call->parts,
+                                      .parts_count = call->parts_count,
+                                      .use = {call->user, ACTION_POLL},
+                                      .id_age_ms_max = COMMIT_METADATA_MS,
+                                      .any_age = deletes_only,
+                                      .deadline_ms = call->deadline_ms,
+                                      .topics = c->topics};
     parts_look_up(l, &c->lookup, commit_on_topics);
 }
 
@@ -378,6 +413,7 @@ enum status offsets_topic_new(struct bridge_loop *l, struct offsets_topic **out)
     if (!topic)
         return ST_NO_MEMORY;
 
+    topic->doubts_count = 1;
     topic->bytes_max = limit_of("offsets_table", OFFSETS_TABLE_BYTES_MAX);
     topic->owner = (struct topic_log_owner){.kind = &offsets_table_kind,
                                             .contents = "committed offsets",

@@ -6,6 +6,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "backend/iggy/core/abilities.h"
 #include "base/cache.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -25,6 +26,8 @@ struct partition_end {
     struct known_end known;
     int64_t stored, stored_us;   /* the highest end that a read or a write has shown, and since when */
     int64_t lower_us;            /* since then, all reads have shown less than the known end; 0: no */
+    int64_t lower;               /* with lower_us: the last of them; -1: newer counters may be right */
+    int64_t taken_us;            /* when the last END_MAYBE_REPEAT below `stored` was answered */
     int64_t written, written_us; /* the first offset of the last END_WRITE, and when it was sent */
     int64_t mark;                /* the offset of a message that was read or written, */
     uint64_t mark_us;            /* and the server's time of it; 0: there is no such message */
@@ -148,7 +151,12 @@ static struct partition_end *partition_lock(struct ends *e, const struct topic_m
 
 struct known_end ends_get(struct ends *e, const struct topic_metadata *m, int32_t partition) {
     struct partition_end spare;
-    struct known_end known = partition_lock(e, m, partition, &spare)->known;
+    const struct partition_end *p = partition_lock(e, m, partition, &spare);
+    struct known_end known = p->known;
+
+    known.is_denied = p->lower_us != 0 && p->lower >= 0 && protocol_polls_at_primary(m->version);
+    known.reported = known.is_denied ? p->lower : known.offset;
+    assert(known.reported <= known.offset);
     pthread_mutex_unlock(&e->lock);
     return known;
 }
@@ -174,8 +182,12 @@ static bool lower_end_counts(struct partition_end *p, const struct end_report *r
     if (!is_read || r->end >= p->known.offset || p->known.offset <= 1 || r->asked_us <= p->stored_us)
         return false;
 
-    if (r->source == END_ONLY_NODE && r->end > 1 && r->end < end_before(p, r))
+    /* Only the present primary takes a write, and only when it has loaded the partition. */
+    const bool follows_write = p->taken_us > p->stored_us && r->asked_us > p->taken_us;
+    if ((follows_write || (r->source == END_ONLY_NODE && r->end > 1)) && r->end < end_before(p, r))
         return true;
+
+    p->lower = r->end < p->stored || r->asked_us - p->known.found_us > COUNTERS_US ? r->end : -1;
     if (p->lower_us == 0)
         p->lower_us = r->now_us;
     return r->asked_us - p->lower_us >= (r->source == END_COPY ? END_COPY_US : END_PRIMARY_US);
@@ -217,12 +229,14 @@ static bool partition_take_end(struct partition_end *p, const struct end_report 
             p->known.risen_us = r->now_us;
         p->known.offset = r->end;
         p->known.checked_us = p->known.shown_us = r->now_us;
-        p->lower_us = 0;
+        p->lower_us = p->taken_us = 0;
     }
     if (r->end > p->stored) {
         p->stored = r->end;
         p->stored_us = r->now_us;
     }
+    if (r->source == END_MAYBE_REPEAT && r->end < p->stored && r->asked_us > p->stored_us)
+        p->taken_us = r->now_us;
     if (r->source == END_WRITE) {
         p->written = r->first;
         p->written_us = r->asked_us;

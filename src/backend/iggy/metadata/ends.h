@@ -3,7 +3,8 @@
  *
  * An answer with a lower end than the known one comes from a late copy, or the partition has lost records.
  * The known end goes back when that has lasted, or at once if a single server shows an end above 1 (Iggy shows
- * 0 or 1 while it loads). No consumer is reset for that. Only these prove reused offsets (a new history):
+ * 0 or 1 while it loads), or if a primary shows it after it has taken a write. Until then, clients get no end that a
+ * primary has denied (D2-100). No consumer is reset for that. Only these prove reused offsets (a new history):
  *
  *   - the topic or the partition was created again
  *   - a write got an offset that was in use before it was sent
@@ -56,6 +57,8 @@ void ends_free(struct ends *e); /* takes NULL */
 
 struct known_end {
     int64_t offset;     /* after the last message */
+    bool is_denied;     /* a primary shows less, so it is deposed or has lost records (D2-100) */
+    int64_t reported;   /* its end then, otherwise the offset */
     int64_t checked_us; /* when a read or a write has last confirmed it; 0: never */
     int64_t shown_us;   /* the same without END_SILENCE */
     int64_t highest;    /* the highest end before any loss, purge or recreation; 0: there was none */

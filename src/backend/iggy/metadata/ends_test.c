@@ -110,6 +110,41 @@ TEST(a_lower_end_counts_when_it_has_lasted) {
     }
 }
 
+TEST(an_end_that_a_primary_has_denied_is_not_reported) { /* D2-100 */
+    open_with_end(1500);
+    topic->version = IGGY_0_12_2;
+    CHECK_EQ(REPORT(END_PRIMARY, .end = 5), 1500);
+    CHECK(ends_get(ends, topic, 0).is_denied && ends_get(ends, topic, 0).reported == 5);
+
+    CHECK_EQ(REPORT(END_PRIMARY, .end = 1500), 1500); /* the other one was deposed */
+    CHECK(!ends_get(ends, topic, 0).is_denied && ends_get(ends, topic, 0).reported == 1500);
+
+    topic->partitions[0].current_offset = 1599;
+    topic->requested_ms = now_us / 1000;
+    CHECK_EQ(REPORT(END_PRIMARY, .end = 1550), 1600);
+    CHECK(!ends_get(ends, topic, 0).is_denied && ends_get(ends, topic, 0).reported == 1600);
+
+    now_us += 2 * SECOND_US; /* the counters are no longer news */
+    CHECK_EQ(REPORT(END_PRIMARY, .end = 1550), 1600);
+    CHECK(ends_get(ends, topic, 0).is_denied && ends_get(ends, topic, 0).reported == 1550);
+    close_all();
+}
+
+TEST(a_lower_end_counts_at_once_after_the_primary_has_taken_a_write) { /* D2-64 */
+    open_with_end(1500);
+    const int64_t asked_us = ++now_us;
+    CHECK_EQ(REPORT(END_MAYBE_REPEAT, .end = 5), 1500);
+    CHECK_EQ(REPORT(END_PRIMARY, asked_us, .end = 0), 1500);
+    CHECK_EQ(REPORT(END_PRIMARY, .end = 5), 5);
+    close_all();
+
+    open_with_end(1500);
+    CHECK_EQ(REPORT(END_MAYBE_REPEAT, .end = 5), 1500); /* a true repeat */
+    CHECK_EQ(REPORT(END_PRIMARY, .end = 1500), 1500);
+    CHECK_EQ(REPORT(END_PRIMARY, .end = 5), 1500);
+    close_all();
+}
+
 TEST(each_connection_waits_beyond_the_end_and_an_empty_partition_never_resets) { /* D2-26 */
     for (int64_t end = 0; end <= 2; end++) {
         enum status last = end > 1 ? ST_OUT_OF_RANGE : ST_UNAVAILABLE;

@@ -42,10 +42,11 @@ static void lane_on_topic(struct op *op);
 static void lane_look_up(struct parts_lane *lane, bool at_leader) {
     const struct parts_lookup *call = lane->call;
     const struct backend_part *part = part_at(call, lane->at);
+    const int64_t age_ms_max = part->topic.len < 0 ? call->id_age_ms_max : 0;
+    const int64_t fresh_ms = call->any_age ? 0 : call->began_ms - age_ms_max;
     lane->topic = (struct topic_lookup){.name = part->topic,
                                         .id = part->id,
-                                        .newer_than_ms =
-                                            at_leader ? loop_now_ms(call->loop->loop) : call->newer_than_ms,
+                                        .newer_than_ms = at_leader ? loop_now_ms(call->loop->loop) : fresh_ms,
                                         .deadline_ms = call->deadline_ms,
                                         .at_leader = at_leader,
                                         .any_counts = !at_leader,
@@ -123,6 +124,7 @@ void parts_look_up(struct bridge_loop *l, struct parts_lookup *lookup, op_fn *do
     op_init(&lookup->op, l->loop, done);
     op_start(&lookup->op, NULL);
     lookup->loop = l;
+    lookup->began_ms = loop_now_ms(l->loop);
     lookup->is_late = false;
 
     int32_t count = 0;

@@ -22,6 +22,9 @@
  *                   after the start of the call, because the partition may be new
  *   ST_UNAVAILABLE  the deadline came first. Then no part keeps ST_OK
  *   others          as topic_look_up
+ *
+ * A name is resolved by metadata that were requested after the start of the call, because another gateway may
+ * just have recreated the topic (D2-50). An id cannot come to mean another topic, so older ones do for it.
  */
 struct parts_lookup {
     struct op op;
@@ -29,8 +32,10 @@ struct parts_lookup {
     size_t part_bytes; /* of one part */
     int32_t parts_count;
     struct topic_use use;
-    int64_t newer_than_ms, deadline_ms; /* monotonic, as in struct waiter */
-    bool at_leader; /* only new answers of the leader count; then newer_than_ms is not used */
+    int64_t id_age_ms_max; /* for a part with an id: the metadata may be this much older than the call */
+    int64_t deadline_ms;   /* monotonic */
+    bool any_age;          /* the caller has just had the metadata confirmed, for names too */
+    bool at_leader;        /* only new answers of the leader count; then id_age_ms_max is not used */
 
     /*
      * NULL, or the caller's zeroed array with a place for each part. A part that was found gets a counted
@@ -40,6 +45,7 @@ struct parts_lookup {
 
     /* private */
     struct bridge_loop *loop;
+    int64_t began_ms;
     struct parts_lane *lanes; /* owned */
     struct fan_out fan;       /* distributes the parts to the lanes */
     bool is_late;             /* a lookup has ended at or after the deadline */

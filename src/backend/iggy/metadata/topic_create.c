@@ -1,5 +1,4 @@
 /*
- *   [describe_options, if the durability depends on the default replication factor]
  *   create_topic -> created: done
  *                -> no such stream: create_stream, then create_topic again
  *                -> the server refuses the replication factor, and ACCEPT_ANY_REPLICATION is on: create_topic without it
@@ -10,7 +9,6 @@
 
 #include "backend/iggy/core/abilities.h"
 #include "base/logging.h"
-#include "iggy/tlv.h"
 #include "net/loop.h"
 
 #define ANSWER_BYTES_MAX    ((size_t)16 << 20)
@@ -18,43 +16,7 @@
 
 /* ---- the requests ---- */
 
-/* The default factor of a cluster can be 1, and Iggy cannot change the durability afterwards (D6-20). */
-static bool creation_needs_defaults(const struct topic_creation *c) {
-    const struct iggy_backend_settings *settings = &c->bridge->settings;
-    return !c->has_asked_defaults && c->plan->replicas_count <= 0 &&
-           settings->durability == DURABILITY_AUTO &&
-           protocol_loses_unsynced(iggy_cluster_version(settings->cluster)) &&
-           iggy_cluster_nodes_count(settings->cluster) > 1;
-}
-
-/* r: a DescribeOptions with a response. 0: it does not show the factor. */
-static uint64_t default_factor_in(const struct iggy_request *r) {
-    struct iggy_describe_options_res res = {0};
-    struct arena a;
-    arena_init(&a, NULL, 0, ANSWER_BYTES_MAX);
-    const bool is_valid = r->code == 0 && iggy_request_decode(r, &a, &res) == ST_OK;
-
-    uint64_t factor = 0;
-    for (uint32_t i = 0; is_valid && i < res.options_count; i++) {
-        const struct tlv_entry entry = {.value_kind = res.options[i].kind,
-                                        .value = res.options[i].default_value};
-        if (str_equal(res.options[i].key, STR("replication_factor")) && tlv_uint(&entry, &factor))
-            break;
-    }
-
-    arena_release(&a);
-    return factor;
-}
-
 static void creation_ask_topic(struct topic_creation *c) {
-    if (creation_needs_defaults(c)) {
-        static const struct iggy_describe_options_req of_topics = {.scope = IGGY_RESOURCE_TOPIC};
-        c->has_asked_defaults = true;
-        c->code = IGGY_CMD_describe_options;
-        c->body = &of_topics;
-        return;
-    }
-
     c->topic.options = (struct bytes){c->options, topic_options_write(c->bridge, c->plan, c->options)};
     c->code = IGGY_CMD_create_topic;
     c->body = &c->topic;
@@ -73,12 +35,6 @@ void topic_creation_init(struct topic_creation *c, const struct bridge *b, const
 
 bool topic_creation_continue(struct topic_creation *c, const struct iggy_request *r,
                              enum status *status_out) {
-    if (c->code == IGGY_CMD_describe_options && !r->op.status) {
-        c->plan->replicates_by_default = default_factor_in(r) > 1;
-        creation_ask_topic(c);
-        return true;
-    }
-
     const bool was_stream = c->code == IGGY_CMD_create_stream;
     if (!was_stream && topic_plan_adapt(c->plan, r)) {
         creation_ask_topic(c);

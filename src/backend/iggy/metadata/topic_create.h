@@ -13,7 +13,7 @@ struct topic_creation {
 
     const struct bridge *bridge; /* the rest is private */
     struct topic_plan *plan;
-    bool has_tried_stream, has_asked_defaults;
+    bool has_tried_stream;
     struct iggy_create_stream_req stream;
 };
 

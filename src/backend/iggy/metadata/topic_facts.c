@@ -61,11 +61,11 @@ static void facts_set_durability(struct topic_facts *f, const struct bridge *b, 
 
     /* Releases up to 0.5.0 persist a topic only on request, and give it other options. */
     f->is_persisted_by_default = f->persisted && b->settings.durability == DURABILITY_AUTO &&
-                                 protocol_loses_unsynced(version) && f->replicas_count == 1 && !saves_each &&
-                                 f->persists_offsets;
+                                 protocol_loses_unsynced(version) && !saves_each && f->persists_offsets;
 
+    f->relies_on_replicas = f->replicas_count > 1 && b->settings.durability == DURABILITY_REPLICATED;
     f->is_buffered =
-        !f->persisted && (protocol_loses_unsynced(version) ? f->replicas_count == 1 : !saves_each);
+        !f->persisted && (protocol_loses_unsynced(version) ? !f->relies_on_replicas : !saves_each);
     f->may_skip_offsets =
         f->replicas_count == 1 && !(f->persisted && protocol_restores_persisted_end(version));
 }
@@ -277,13 +277,10 @@ static uint8_t *options_write_retention(uint8_t *at, const struct topic_rules *r
     return at;
 }
 
-/* A number of replicas that is not known counts as 1. */
-static bool plan_persists(const struct topic_plan *plan, const struct bridge *b, uint32_t version) {
-    if (b->settings.durability != DURABILITY_AUTO)
-        return b->settings.durability == DURABILITY_PERSISTED;
-
-    const bool has_others = plan->replicas_count > 0 ? plan->replicas_count > 1 : plan->replicates_by_default;
-    return protocol_loses_unsynced(version) && !has_others;
+static bool bridge_persists(const struct bridge *b, uint32_t version) {
+    if (b->settings.durability == DURABILITY_AUTO)
+        return protocol_loses_unsynced(version);
+    return b->settings.durability == DURABILITY_PERSISTED;
 }
 
 /*
@@ -294,7 +291,7 @@ static bool plan_persists(const struct topic_plan *plan, const struct bridge *b,
 static uint8_t *options_write_durability(uint8_t *at, const struct bridge *b, const struct topic_rules *rules,
                                          const struct topic_plan *plan) {
     const uint32_t version = iggy_cluster_version(b->settings.cluster);
-    const bool persists = plan_persists(plan, b, version) || rules_ask_for_sync(rules);
+    const bool persists = bridge_persists(b, version) || rules_ask_for_sync(rules);
 
     /* With only one of the two durabilities, a restarted cluster needs all replicas to elect a primary. */
     if (persists && plan->by_fsync) {

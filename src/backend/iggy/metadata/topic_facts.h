@@ -21,6 +21,7 @@ struct topic_facts {
     bool persisted;               /* messages are on stable storage before they are acknowledged */
     bool persists_offsets;        /* the same for the offsets that Iggy stores for groups */
     bool is_persisted_by_default; /* it has the options that TOPIC_DURABILITY=auto gives it */
+    bool relies_on_replicas;      /* it has several, which is enough for TOPIC_DURABILITY=replicated */
     bool is_buffered;             /* a kill of Iggy can lose acknowledged messages, however old they are */
     bool may_skip_offsets;        /* after a kill, Iggy continues behind the offsets that it has reserved */
     int32_t replicas_count;       /* copies of each partition */
@@ -97,9 +98,8 @@ struct topic_plan {
     const struct backend_setting *settings; /* Kafka's; borrowed */
     const struct topic_rules *defaults;     /* borrowed; NULL: bridge_rules */
     int32_t settings_count, partitions_count;
-    int32_t replicas_count;     /* 0: the server chooses */
-    bool replicates_by_default; /* the server has shown that it chooses more than one replica */
-    bool by_fsync;              /* the server has the option enforce_fsync in place of durability */
+    int32_t replicas_count; /* 0: the server chooses */
+    bool by_fsync;          /* the server has the option enforce_fsync in place of durability */
 };
 
 /*

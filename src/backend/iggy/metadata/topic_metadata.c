@@ -2,7 +2,7 @@
  *   topic_look_up -> lookup_continue -> the cached metadata is recent enough: done
  *                                    -> feed_wait: it may still be true (feed.h) -> lookup_continue
  *                                    -> entry_join -> entry_request: get_topic -> entry_on_answer -> [late? ask the leader] -> done
- *                                    -> the id is unknown: listing_get tells the name -> entry_join
+ *                                    -> the id is unknown: topic_names.h or listing_get has the name -> entry_join
  */
 #include "backend/iggy/metadata/topic_metadata.h"
 
@@ -14,6 +14,8 @@
 
 #include "backend/iggy/metadata/feed.h"
 #include "backend/iggy/metadata/listing.h"
+#include "backend/iggy/metadata/topic_names.h"
+#include "base/logging.h"
 #include "base/mem.h"
 #include "iggy/batch.h"
 #include "net/loop.h"
@@ -98,6 +100,7 @@ static void lookup_end(struct topic_lookup *lookup, struct topic_metadata *metad
     if (by_id && (st == ST_NOT_FOUND || (metadata && !uuid_equal(&metadata->facts.id, &lookup->id)))) {
         metadata = NULL; /* a topic that was recreated has another id */
         st = ST_UNKNOWN_ID;
+        topic_names_remove(lookup->loop->bridge->topic_names, &lookup->id);
     }
     enum status denied = metadata             ? facts_may(lookup->use, &metadata->facts)
                          : st == ST_NOT_FOUND ? name_may(lookup->loop->bridge, lookup->use, lookup->name)
@@ -168,7 +171,7 @@ static void entry_join(struct metadata_cache *cache, struct str name, struct top
     entry_update(cache, e);
 }
 
-static void cache_list(struct metadata_cache *cache);
+static void lookup_find_name(struct metadata_cache *cache, struct topic_lookup *lookup);
 
 /* Until when the metadata are known to be true, as far as the lookup needs them. */
 static int64_t lookup_true_ms(const struct topic_lookup *lookup, const struct topic_metadata *m) {
@@ -192,12 +195,13 @@ static void lookup_continue(struct waiter *w) {
     } else if (e || lookup->name.len >= 0) {
         entry_join(cache, e ? e->name : lookup->name, lookup);
     } else {
-        waiter_join(&cache->unknown, w);
-        cache_list(cache);
+        lookup_find_name(cache, lookup);
     }
 }
 
 void topic_look_up(struct bridge_loop *l, struct topic_lookup *lookup, op_fn *done) {
+    /* A new data directory uses the incarnations again, so Iggy would not refuse those of older metadata. */
+    lookup->newer_than_ms = MAX(lookup->newer_than_ms, iggy_cluster_restored_ms(l->bridge->settings.cluster));
     waiter_start((struct waiter *)lookup, l, done);
     lookup->metadata = NULL;
     lookup_continue((struct waiter *)lookup);
@@ -205,19 +209,35 @@ void topic_look_up(struct bridge_loop *l, struct topic_lookup *lookup, op_fn *do
 
 /* ---- lookups by an unknown id ---- */
 
+static void cache_list(struct metadata_cache *cache);
+
+/* After a denial clients give up. After an unknown id they look up the name, which needs no list (D2-50). */
+static enum status listing_problem(enum status st) {
+    if (st != ST_DENIED)
+        return st;
+
+    log_line_limited(LOG_WARN, "iggy", "a topic id can't be looked up",
+                     LTEXT("cause", "the gateway's user needs read_topics in each stream of the topic map"));
+    return ST_UNKNOWN_ID;
+}
+
 static void cache_on_listing(struct op *op) {
     struct metadata_cache *cache = container_of(op, struct metadata_cache, listing.op);
     struct listing *list = cache->listing.listing;
+    const enum status st = listing_problem(op->status);
+    for (int32_t i = 0; !st && i < list->topics_count; i++)
+        topic_names_put(cache->loop->bridge->topic_names, &list->topics[i].facts.id, list->topics[i].name);
+
     struct link unknown;
     list_init(&unknown);
     list_move_all(&unknown, &cache->unknown);
     for (struct link *l; (l = list_pop_head(&unknown));) {
         struct topic_lookup *lookup = container_of(l, struct topic_lookup, link);
-        const struct listed_topic *topic = op->status ? NULL : listing_find_id(list, &lookup->id);
+        const struct listed_topic *topic = st ? NULL : listing_find_id(list, &lookup->id);
         if (topic)
             entry_join(cache, topic->name, lookup);
-        else if (op->status || lookup->covered)
-            lookup_end(lookup, NULL, op->status ? op->status : ST_UNKNOWN_ID);
+        else if (st || lookup->covered)
+            lookup_end(lookup, NULL, st ? st : ST_UNKNOWN_ID);
         else
             waiter_join(&cache->unknown, (struct waiter *)lookup);
     }
@@ -234,7 +254,29 @@ static void cache_list(struct metadata_cache *cache) {
     listing_get(cache->loop, &cache->listing, cache_on_listing);
 }
 
+static void lookup_find_name(struct metadata_cache *cache, struct topic_lookup *lookup) {
+    char text[IGGY_NAME_BYTES_MAX];
+    const struct str name = topic_names_find(cache->loop->bridge->topic_names, &lookup->id, text);
+    if (name.len >= 0) {
+        entry_join(cache, name, lookup);
+        return;
+    }
+
+    waiter_join(&cache->unknown, (struct waiter *)lookup);
+    cache_list(cache);
+}
+
 /* ---- answers of get_topic ---- */
+
+struct iggy_replicas partition_replicas(const struct iggy_partition *p) {
+    struct iggy_replicas replicas = {};
+    for (int32_t i = 0; i < p->members.len; i++)
+        replicas.ids |= iggy_replica_bit(p->members.ptr[i]);
+
+    if (replicas.ids != 0)
+        replicas.write_quorum = replicas_write_quorum(p->members.len);
+    return replicas;
+}
 
 /*
  * A context names the last change of metadata that the answering node knows, and every login is one. A primary
@@ -290,12 +332,15 @@ static struct topic_metadata *metadata_new(const struct topic_request *r,
     topic_facts_of(b, m->version, place.stream, &res->topic, &m->facts);
     const struct topic_metadata *known = r->entry->metadata;
     const bool is_known = known && uuid_equal(&known->facts.id, &m->facts.id);
+    if (!is_known)
+        topic_names_put(b->topic_names, &m->facts.id, m->name);
     m->first_seen_ms = is_known ? known->first_seen_ms : loop_now_ms(r->cache->loop->loop);
     for (uint32_t i = 0; i < count; i++) {
         const struct iggy_partition *from = &res->partitions[i];
         if (from->id < count)
-            m->partitions[from->id] = (struct partition_metadata){from->messages_count, from->current_offset,
-                                                                  from->size_bytes, from->context};
+            m->partitions[from->id] =
+                (struct partition_metadata){from->messages_count, from->current_offset, from->size_bytes,
+                                            from->context, partition_replicas(from)};
     }
 
     if (is_known) {
@@ -385,6 +430,13 @@ int64_t metadata_end(const struct partition_metadata *p) {
     if (p->messages_count == 0 && p->current_offset == 0)
         return 0;
     return p->current_offset < INT64_MAX ? (int64_t)p->current_offset + 1 : INT64_MAX;
+}
+
+bool metadata_has_replayed(struct bridge_loop *l, const struct topic_metadata *m, int32_t partition) {
+    assert(partition >= 0 && (uint32_t)partition < m->partitions_count);
+    const struct iggy_get_partition_route_req place = {iggy_by_name(m->stream), iggy_by_name(m->topic),
+                                                       (uint32_t)partition};
+    return iggy_router_replayed_ms(l->router, &place) <= metadata_true_ms(m);
 }
 
 void metadata_ref(struct topic_metadata *m) {

@@ -10,7 +10,11 @@
 struct partition_metadata {
     uint64_t messages_count, current_offset, size_bytes;
     struct iggy_partition_context context; /* 0.12, else zeros */
+    struct iggy_replicas replicas;         /* the same */
 };
+
+/* The members that GetTopic lists. Any thread. */
+struct iggy_replicas partition_replicas(const struct iggy_partition *p);
 
 /* How a topic's message counts have changed since the previous get_topic response or listing. */
 enum topic_growth {
@@ -79,6 +83,18 @@ bool metadata_topic_number(struct backend *b, struct str name, uint32_t *out); /
 int64_t metadata_message_bytes(const struct partition_metadata *p);
 /* The offset after the last message, as far as the node that has answered knows it. See metadata/ends.h. */
 int64_t metadata_end(const struct partition_metadata *p);
+
+/* Until when the metadata are known to be true, with their counters; monotonic. */
+static inline int64_t metadata_true_ms(const struct topic_metadata *m) {
+    return m->listed_ms > m->requested_ms ? m->listed_ms : m->requested_ms;
+}
+
+/*
+ * Whether the counters of a partition of m are from after its replay. Others may be too low, so they can raise an
+ * end, but only a read confirms that end (D2-64).
+ */
+bool metadata_has_replayed(struct bridge_loop *l, const struct topic_metadata *m, int32_t partition);
+
 /* For reports only: the offset of the first message if there are no gaps, otherwise a later one. */
 static inline int64_t metadata_start(const struct partition_metadata *p) {
     int64_t end = metadata_end(p);

@@ -2,6 +2,7 @@
  * What the server's answer for a partition means. Some answers leave a question open:
  *
  *   no section, and the end is not known      ASK_END    a poll shows it
+ *     because other partitions have messages  ASK_COUNTED_END  one GetTopic shows it for all, on a single server
  *   the first message is after the offset     ASK_START  a poll shows whether this is a gap, or the start
  *   no message, though the offset is no end   ASK_START, then ASK_LAST and ASK_COUNT as empty_page.h demands
  */
@@ -52,7 +53,23 @@ void request_part_answer(struct request_part *p, const struct message_page *page
         p->question = ASK_START;
 }
 
-/* The partition has nothing new, or the response had no room for it. */
+/* The counters of a single server are not late, once it has replayed the partition. */
+static bool part_trusts_counters(const struct request_part *p, const struct topic_metadata *m) {
+    struct bridge_loop *l = p->request->loop;
+    return page_source(l->bridge, m) == END_ONLY_NODE && metadata_has_replayed(l, m, p->partition);
+}
+
+/* Whether the known end is too old to stand for the missing section of a part at that end. */
+static bool part_needs_end(const struct request_part *p, const struct known_end *known, int64_t now_us) {
+    const struct page_request *r = p->request;
+    if (p->read->size.needs_end && !r->is_full)
+        return true;
+
+    const bool is_counted = r->metadata->requested_ms >= r->began_ms && part_trusts_counters(p, r->metadata);
+    return !is_counted && now_us - known->checked_us > END_FRESH_US;
+}
+
+/* The partition had nothing new when the request was sent, or the response had no room for it. */
 void request_part_omitted(struct request_part *p) {
     struct page_request *r = p->request;
     struct ends *ends = r->loop->bridge->ends;
@@ -61,10 +78,18 @@ void request_part_omitted(struct request_part *p) {
     p->settled = true;
     p->is_left_out = r->has_messages;
 
-    /* A wait for one message ends with the first one, so the others had none until then. */
+    /*
+     * A wait ends with the first message, so the others had none until about then. With several shards, it can
+     * overlook a write that was just acknowledged. The next wait finds that, and no Fetch without a wait relies
+     * on this answer (D2-48).
+     */
     bool is_empty = !r->has_messages || page_request_waits(r);
+    const bool is_single = page_source(r->loop->bridge, r->metadata) == END_ONLY_NODE;
     if (p->offset < p->end) {
-        p->question = r->has_messages ? ASK_NOTHING : ASK_END;
+        if (!r->has_messages)
+            p->question = ASK_END;
+        else if (is_single && known.checked_us == 0 && !part_trusts_counters(p, r->metadata))
+            p->question = ASK_COUNTED_END;
     } else if (known.offset > 1 && known.shown_us != 0 &&
                known.shown_us < page_doubt_us(r->loop->bridge, &known)) {
         p->question = ASK_END; /* silence would hide a lower end */
@@ -72,13 +97,11 @@ void request_part_omitted(struct request_part *p) {
         const struct end_report silence = {END_SILENCE, r->request.began_us, now_us, .end = p->end};
         p->end = ends_report(ends, r->metadata, p->partition, &silence);
     } else {
-        p->end = known.offset;
-
-        /* The counters of a single server are not late. */
-        bool is_counted = r->metadata->requested_ms >= r->began_ms &&
-                          page_source(r->loop->bridge, r->metadata) == END_ONLY_NODE;
-        if (p->offset > p->end || (!is_counted && now_us - known.checked_us > END_FRESH_US))
+        p->end = MIN(known.offset, p->offset); /* messages that have come since are for the next request */
+        if (p->offset > p->end)
             p->question = ASK_END;
+        else if (part_needs_end(p, &known, now_us))
+            p->question = is_single ? ASK_COUNTED_END : ASK_END;
     }
 }
 
@@ -178,8 +201,27 @@ static void part_on_poll(struct op *op) {
     iggy_request_release(&p->poll.request);
     p->poll.wants_end = false;
     p->poll.copy = 0;
+    page_request_limit_wait(p->request);
     if (--p->request->polls == 0)
         page_request_judge(p->request);
+}
+
+/* m: the answer to ASK_COUNTED_END, or NULL. Counters that prove nothing leave the question to a poll. */
+static void part_on_counted_end(struct request_part *p, const struct topic_metadata *m) {
+    const struct page_request *r = p->request;
+    p->question = ASK_END;
+    if (!m || (uint32_t)p->partition >= m->partitions_count || !part_trusts_counters(p, m))
+        return;
+
+    const struct partition_identity asked = partition_identity_of(r->metadata, p->partition),
+                                    counted = partition_identity_of(m, p->partition);
+    const int64_t end = metadata_end(&m->partitions[p->partition]);
+    if (partition_was_replaced(&asked, &counted) || end < p->end)
+        return;
+
+    const struct end_report silence = {END_SILENCE, r->request.began_us, clock_us(), .end = end};
+    p->end = MIN(ends_report(r->loop->bridge->ends, m, p->partition, &silence), end);
+    p->question = ASK_NOTHING;
 }
 
 static void request_on_counts(struct op *op) {
@@ -187,9 +229,12 @@ static void request_on_counts(struct op *op) {
     const struct topic_metadata *m = r->lookup.metadata;
     for (int32_t i = 0; i < r->parts_count; i++) {
         struct request_part *p = &r->parts[i];
+        if (p->question == ASK_COUNTED_END)
+            part_on_counted_end(p, m);
         if (p->question != ASK_COUNT)
             continue;
 
+        p->question = ASK_NOTHING;
         if (op->status)
             p->status = op->status;
         else if ((uint32_t)p->partition < m->partitions_count)
@@ -199,17 +244,20 @@ static void request_on_counts(struct op *op) {
     }
 
     metadata_unref(r->lookup.metadata);
-    page_request_finish(r);
+    page_request_judge(r);
 }
 
 void page_request_judge(struct page_request *r) {
-    bool needs_counts = false;
+    bool needs_counts = false, needs_ends = false;
     assert(r->polls == 0);
+    r->is_abandoned = false;
     for (int32_t i = 0; i < r->parts_count; i++) {
         struct request_part *p = &r->parts[i];
         assert(p->settled);
         needs_counts |= p->question == ASK_COUNT;
-        if (p->status || p->question == ASK_NOTHING || p->question == ASK_COUNT)
+        needs_ends |= p->question == ASK_COUNTED_END;
+        if (p->status || p->question == ASK_NOTHING || p->question == ASK_COUNT ||
+            p->question == ASK_COUNTED_END)
             continue;
 
         /* The offset may come from another gateway, or from before a restart. Only all copies can judge it. */
@@ -221,18 +269,21 @@ void page_request_judge(struct page_request *r) {
                                     : (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)from};
         p->poll.request.deadline_ms = r->deadline_ms;
         r->polls++;
-        poll_start(&p->poll, r->loop, r->metadata, (uint32_t)p->partition, part_on_poll);
+        poll_start_exact(&p->poll, r->loop, r->metadata, (uint32_t)p->partition, part_on_poll);
     }
 
-    if (r->polls > 0)
+    if (r->polls > 0) {
+        page_request_limit_wait(r);
         return;
-    if (!needs_counts) {
+    }
+    if (!needs_counts && !needs_ends) {
         page_request_finish(r);
         return;
     }
 
-    r->lookup = (struct topic_lookup){.newer_than_ms = loop_now_ms(r->loop->loop),
-                                      .deadline_ms = r->deadline_ms,
+    const int64_t now_ms = loop_now_ms(r->loop->loop);
+    r->lookup = (struct topic_lookup){.newer_than_ms = now_ms,
+                                      .deadline_ms = needs_counts ? r->deadline_ms : now_ms + ABANDON_MS,
                                       .name = r->metadata->name};
     topic_look_up(r->loop, &r->lookup, request_on_counts);
 }

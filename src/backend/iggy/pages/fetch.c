@@ -1,19 +1,21 @@
 /*
  * One FetchMessages (0.12.1) reads all partitions of a request, and may wait for messages at the server. It
  * names the incarnation of each partition, so the server refuses it for a topic that was recreated.
- * The response has a section only for a partition that was read or refused.
+ *
+ * The response has a section only for a partition that was read or refused. Iggy also leaves out partitions
+ * with messages from a small response: it runs at most 64 reads of a session, and sends a first message alone if
+ * that exceeds its partition's share. So only a response without any message shows that the others have none.
  */
 #include "backend/iggy/core/stalls.h"
 #include "backend/iggy/pages/page_loop.h"
 #include "backend/iggy/pages/page_request.h"
 #include "base/clock.h"
+#include "base/logging.h"
 #include "base/mem.h"
 #include "iggy/errors.h"
 #include "net/loop.h"
 
 #define DECODED_BYTES_MAX ((size_t)1 << 20) /* at most 1000 partitions of about 100 bytes */
-#define REVIEW_MS         500
-#define UNUSED_US_MAX     ((int64_t)2000000) /* a wait continues this long for a consumer's next Fetch */
 
 /*
  * The server prefers the first partitions of a request. So the order changes for a connection whenever one of
@@ -62,6 +64,7 @@ static enum status take_sections(struct page_request *r, const struct iggy_fetch
     struct bytes left = res->batches;
     int32_t at = 0;
     r->has_messages = left.len > 0;
+    r->is_full = r->has_messages && left.len >= r->bytes_max / 2;
     for (uint32_t i = 0; i < res->sections_count; i++) {
         const struct iggy_fetch_section *s = &res->sections[i];
         struct request_part *p = part_find(r, s->partition_id, &at);
@@ -80,7 +83,8 @@ static enum status take_sections(struct page_request *r, const struct iggy_fetch
         const struct message_page page = {.messages = {left.ptr, (int32_t)s->batches_bytes},
                                           .count = s->messages_count,
                                           .last_offset = s->current_offset,
-                                          .asked_us = r->request.began_us};
+                                          .asked_us = r->request.began_us,
+                                          .has_had_message = p && s->next_offset > (uint64_t)p->offset};
         left = (struct bytes){left.ptr + page.messages.len, left.len - page.messages.len};
         if (p && s->status)
             part_refuse(p, s->status, iggy_status_of(s->status, IGGY_CALL_READ));
@@ -102,7 +106,25 @@ static enum status take_sections(struct page_request *r, const struct iggy_fetch
 
 static void fetch_on_answer(struct op *op) {
     struct page_request *r = container_of(op, struct page_request, request.op);
-    timer_clear(loop_timers(r->loop->loop), &r->review);
+    timer_clear(loop_timers(r->loop->loop), &r->patience);
+
+    if (page_request_waits(r))
+        page_wait_end(r);
+
+    if (r->request.needs_locate && op->status != ST_CANCELED && !r->loop->stopping) {
+        mem_free(r->fetch.partitions);
+        r->fetch.partitions = NULL;
+        page_request_locate(r);
+        return;
+    }
+
+    if (r->request.code == IGGY_ERR_DEFERRED_POLL_CAPACITY_EXCEEDED && !page_request_waits(r)) {
+        log_line_limited(LOG_WARN, "iggy", "Iggy has no free place for a fetch, so reads are slower",
+                         LSTR("topic", r->metadata->topic),
+                         LTEXT("setting", "sharding.deferred_poll_max_pending of Iggy"));
+        page_request_poll(r, r->parts_count > BACKEND_BULK_AFTER);
+        return;
+    }
 
     struct arena arena;
     struct iggy_fetch_messages_res res;
@@ -127,34 +149,6 @@ static void fetch_on_answer(struct op *op) {
     page_request_judge(r);
 }
 
-/* ---- waits ---- */
-
-/* A wait that was refused and is being repeated, or that has missed a message, shows nothing. */
-static bool wait_is_useful(const struct page_request *r) {
-    const struct bridge *b = r->loop->bridge;
-    bool is_wanted = false;
-    for (int32_t i = 0; i < r->parts_count; i++) {
-        const struct request_part *p = &r->parts[i];
-        if (ends_get(b->ends, r->metadata, p->partition).offset != p->offset)
-            return false;
-        is_wanted = is_wanted || shared_read_is_wanted(b->pages, p->read, clock_us() - UNUSED_US_MAX);
-    }
-    return is_wanted && r->request.code == 0;
-}
-
-static void wait_on_review(struct timer *timer);
-
-static bool wait_review_later(struct page_request *r) {
-    struct loop *loop = r->loop->loop;
-    return !timer_set(loop_timers(loop), &r->review, wait_on_review, loop_now_ms(loop) + REVIEW_MS);
-}
-
-static void wait_on_review(struct timer *timer) {
-    struct page_request *r = container_of(timer, struct page_request, review);
-    if (!wait_is_useful(r) || !wait_review_later(r))
-        op_cancel(&r->request.op);
-}
-
 /* ---- the request ---- */
 
 static uint32_t limit_u32(int64_t bytes) {
@@ -163,9 +157,14 @@ static uint32_t limit_u32(int64_t bytes) {
     return bytes > INT32_MAX ? INT32_MAX : (uint32_t)bytes;
 }
 
+/* A probe needs one message. But beside other partitions that must fit, or Iggy sends it alone or not at all. */
+static int64_t probe_bytes(const struct request_part *p) {
+    return p->request->parts_count > 1 ? 2 * p->read->size.message_bytes + IGGY_POLL_BYTES_MIN : 0;
+}
+
 static struct iggy_fetch_partition fetch_partition(const struct request_part *p) {
     const struct iggy_partition_context *context = &p->request->metadata->partitions[p->partition].context;
-    int64_t bytes = p->read->kind == SHARED_PROBE ? 0 : p->read->size.bytes;
+    int64_t bytes = p->read->kind == SHARED_PROBE ? probe_bytes(p) : p->read->size.bytes;
     if (p->read->is_planned || bytes > p->request->bytes_max) /* the server refuses a higher limit */
         bytes = p->request->bytes_max;
     return (struct iggy_fetch_partition){
@@ -177,7 +176,19 @@ static struct iggy_fetch_partition fetch_partition(const struct request_part *p)
     };
 }
 
+/* A new data directory uses the incarnations again, so Iggy would not refuse these (G-71). */
+static void request_drop_lost_history(struct page_request *r) {
+    if (r->metadata->requested_ms >= iggy_cluster_restored_ms(r->loop->bridge->settings.cluster))
+        return;
+
+    for (struct request_part *p = r->parts; p < r->parts + r->parts_count; p++)
+        p->is_outdated |= !p->settled;
+    page_request_fail(r, ST_UNAVAILABLE);
+}
+
 void page_request_fetch(struct page_request *r) {
+    request_drop_lost_history(r);
+
     const int64_t wait_ms = page_request_waits(r) ? LONG_WAIT_MS : 0;
     r->fetch = (struct iggy_fetch_messages_req){
         .consumer = {.kind = IGGY_CONSUMER, .id = iggy_by_name(STR(POLL_CONSUMER))},
@@ -197,11 +208,14 @@ void page_request_fetch(struct page_request *r) {
         if (!p->settled)
             r->fetch.partitions[r->fetch.partitions_count++] = fetch_partition(p);
     }
-    if (r->fetch.partitions_count == 0 || (wait_ms > 0 && !wait_review_later(r))) {
+    if (r->fetch.partitions_count == 0 || (wait_ms > 0 && !page_wait_begin(r))) {
         page_request_fail(r, ST_NO_MEMORY);
         page_request_judge(r);
         return;
     }
+
+    if (wait_ms == 0)
+        page_request_limit_wait(r);
 
     /* With the context, a primary that does not know a new topic yet says so, and does not call it missing. */
     r->request = (struct iggy_request){

@@ -61,6 +61,8 @@ struct page_size {
     int64_t bytes;
     int64_t message_bytes; /* to expect, for a poll */
     bool only_known;       /* a poll asks for no message after the known end */
+    bool needs_end; /* an end from before the request will not do, unless the response is full (D2-48) */
+    bool is_alone;  /* the request has no other partition */
 
     /* For page_read_ahead. */
     int32_t pages_count; /* at most PAGES_AHEAD */
@@ -80,6 +82,10 @@ struct page_outcome {
     bool is_exact;     /* no copy has a higher end than that */
     bool has_moved;    /* the partition may have another primary */
     bool is_outdated;  /* it was recreated, or has another owner, since the metadata were read */
+
+    /* A request for several partitions was unanswered (D2-29). */
+    bool is_abandoned; /* so ask for this one alone */
+    bool was_withheld; /* that was a wait, and has already delayed known messages of this partition */
 };
 
 /* ---- shared reads ---- */

@@ -42,12 +42,33 @@ void page_loop_request_ended(struct bridge_loop *l) {
     report_stop(l->pages);
 }
 
+static void loop_on_ping(struct op *op) {
+    struct page_loop *f = container_of(op, struct page_loop, ping.op);
+    if (!op->status)
+        f->pinged_ms = f->ping.began_us / 1000;
+    iggy_request_release(&f->ping);
+    page_loop_request_ended(f->loop);
+}
+
+bool page_loop_has_pinged(struct page_loop *f, int64_t after_ms) {
+    if (f->pinged_ms > after_ms)
+        return true;
+
+    if (!f->ping.op.pending && !f->loop->stopping) {
+        f->requests_count++;
+        bridge_control_call(f->loop, &f->ping, loop_now_ms(f->loop->loop) + CALL_MS, IGGY_CMD_ping, NULL,
+                            loop_on_ping);
+    }
+    return false;
+}
+
 enum status page_loop_new(struct bridge_loop *l, struct page_loop **out) {
     struct page_loop *f = mem_take_zeroed(1, sizeof *f);
     if (!f)
         return ST_NO_MEMORY;
 
     f->loop = l;
+    list_init(&f->waits.checked);
     *out = f;
     return ST_OK;
 }
@@ -55,6 +76,8 @@ enum status page_loop_new(struct bridge_loop *l, struct page_loop **out) {
 void page_loop_stop(struct page_loop *f, struct op *stopped) {
     assert(f->loop->stopping);
     timer_clear(loop_timers(f->loop->loop), &f->expiry);
+    timer_clear(loop_timers(f->loop->loop), &f->waits.tick);
+    op_cancel(&f->waits.listing.op);
     f->stopped = stopped;
     report_stop(f);
 }

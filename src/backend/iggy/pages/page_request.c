@@ -32,10 +32,15 @@
 /* A page has the expected size if it differs by less than 1/8 of that size. */
 #define SIZE_ERROR_DIVISOR 8
 
+/* Within ABANDON_MS. */
+#define PING_AFTER_MS     (ABANDON_MS / 2)
+#define PATIENCE_CHECK_MS 50
+
 /* ---- errors ---- */
 
 void request_part_fail(struct request_part *p, enum status st) {
     p->status = st;
+    p->is_abandoned = st && p->request->is_abandoned && !p->request->loop->stopping;
     p->settled = true;
 }
 
@@ -43,6 +48,48 @@ void page_request_fail(struct page_request *r, enum status st) {
     for (int32_t i = 0; i < r->parts_count; i++)
         if (!r->parts[i].settled)
             request_part_fail(&r->parts[i], st);
+}
+
+/* ---- partitions that do not answer ---- */
+
+static void request_on_patience(struct timer *timer);
+
+/* Without memory for the timer, only the deadline ends the wait. */
+static void request_check_after(struct page_request *r, int64_t after_ms) {
+    struct loop *loop = r->loop->loop;
+    (void)!timer_set(loop_timers(loop), &r->patience, request_on_patience, loop_now_ms(loop) + after_ms);
+}
+
+/* A FetchMessages that is not sent yet, or whose response may be arriving, would only be slower in pieces. */
+static void request_abandon(struct page_request *r) {
+    r->is_abandoned |= r->polls > 0 || iggy_request_is_unanswered(&r->request);
+    if (!r->is_abandoned)
+        return;
+
+    op_cancel(&r->request.op);
+    for (int32_t i = 0; i < r->parts_count; i++)
+        op_cancel(&r->parts[i].poll.request.op);
+}
+
+/* A request for each partition would add to the load of a server that is slow as a whole. A ping tells that apart. */
+static void request_on_patience(struct timer *timer) {
+    struct page_request *r = container_of(timer, struct page_request, patience);
+    if (r->is_passed_over) {
+        request_abandon(r);
+        request_check_after(r, PATIENCE_CHECK_MS);
+        return;
+    }
+
+    r->is_passed_over = page_loop_has_pinged(r->loop->pages, r->heard_ms + PING_AFTER_MS / 2);
+    request_check_after(r, r->is_passed_over ? ABANDON_MS - PING_AFTER_MS - PATIENCE_CHECK_MS
+                                             : PATIENCE_CHECK_MS);
+}
+
+void page_request_limit_wait(struct page_request *r) {
+    r->heard_ms = loop_now_ms(r->loop->loop);
+    r->is_passed_over = false;
+    if (r->parts_count > 1)
+        request_check_after(r, PING_AFTER_MS);
 }
 
 /* ---- the end ---- */
@@ -169,6 +216,8 @@ static void part_read_ahead(const struct request_part *p) {
 
 void page_request_finish(struct page_request *r) {
     assert(r->polls == 0);
+    timer_clear(loop_timers(r->loop->loop), &r->patience);
+
     int64_t bytes = 0;
     bool compresses = false;
     for (int32_t i = 0; i < r->parts_count; i++) {
@@ -206,8 +255,13 @@ static void part_on_located(struct op *op) {
     const enum status st = bridge_status(&p->poll.request, IGGY_CALL_READ);
     if (st)
         request_part_fail(p, st);
+    else
+        page_request_limit_wait(r);
     if (--r->polls > 0)
         return;
+
+    timer_clear(loop_timers(r->loop->loop), &r->patience);
+    r->is_abandoned = false;
 
     bool is_one = true;
     for (int32_t i = 0, first = -1; i < r->parts_count; i++) {
@@ -223,10 +277,13 @@ static void part_on_located(struct op *op) {
     page_request_fetch(r);
 }
 
-static void request_locate(struct page_request *r) {
-    r->polls = r->parts_count;
+void page_request_locate(struct page_request *r) {
     for (int32_t i = 0; i < r->parts_count; i++) {
         struct request_part *p = &r->parts[i];
+        if (p->settled)
+            continue;
+
+        r->polls++;
         p->place = place_of(r->metadata, p->partition);
         bridge_control_call(r->loop, &p->poll.request, r->deadline_ms, IGGY_LOCATE, &p->place,
                             part_on_located);
@@ -279,14 +336,16 @@ void page_requests_start(const struct request_terms *terms, struct link *reads) 
     for (int32_t number = terms->earlier_count; !list_empty(reads); number++) {
         struct link same;
         int32_t count = 0, primary = 0;
+        bool has_room = true;
         list_init(&same);
-        for (struct link *at = reads->next, *next; at != reads && (fetches || count == 0); at = next) {
-            const int32_t own =
-                fetches ? primary_of(terms, container_of(at, struct shared_read, request_link)) : 0;
+        for (struct link *at = reads->next, *next; at != reads && has_room; at = next) {
+            const struct shared_read *read = container_of(at, struct shared_read, request_link);
+            const int32_t own = fetches ? primary_of(terms, read) : 0;
             next = at->next;
-            if (count > 0 && own != primary)
+            if (count > 0 && (own != primary || read->size.is_alone))
                 continue;
 
+            has_room = fetches && !read->size.is_alone;
             primary = own;
             list_remove(at);
             list_push_tail(&same, at);
@@ -297,7 +356,7 @@ void page_requests_start(const struct request_terms *terms, struct link *reads) 
         if (r && !fetches)
             page_request_poll(r, number >= BACKEND_BULK_AFTER);
         else if (r && primary < 0)
-            request_locate(r);
+            page_request_locate(r);
         else if (r)
             page_request_fetch(r);
     }

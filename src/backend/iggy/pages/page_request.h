@@ -21,6 +21,9 @@
  */
 #define SLICE_BYTES_MAX ((int64_t)1536 * 1024)
 
+/* A request for several partitions is abandoned after this time without any answer (D2-29). */
+#define ABANDON_MS ((int64_t)800)
+
 /* How long a SHARED_WAIT waits at the server. The default limit of servers is 30 s. */
 #define LONG_WAIT_MS ((int64_t)25000)
 
@@ -54,7 +57,7 @@ void page_requests_read_ahead(const struct request_terms *terms, const struct pa
 /* ---- for the files of a request ---- */
 
 /* What must be known before an answer can be understood. */
-enum read_question { ASK_NOTHING, ASK_END, ASK_START, ASK_LAST, ASK_COUNT };
+enum read_question { ASK_NOTHING, ASK_END, ASK_START, ASK_LAST, ASK_COUNT, ASK_COUNTED_END };
 
 struct request_part {
     struct page_outcome; /* end: the known one from before the request, until the server shows one */
@@ -72,16 +75,32 @@ struct request_part {
     struct iggy_get_partition_route_req place;
 };
 
+/* What waits.c keeps for a SHARED_WAIT while its FetchMessages is in flight. */
+struct request_wait {
+    struct link link; /* in loop_waits.checked */
+    struct timer review;
+    int64_t began_ms;
+    struct wait_lookup *lookup; /* for counters; NULL: none is under way */
+    bool has_missed;            /* a partition is known to have a message */
+};
+
 struct page_request {
     struct request_terms;
     int64_t deadline_ms;
-    bool has_messages; /* in other partitions, so an empty one may only have met the limit of bytes */
+    bool has_messages; /* in other partitions, so an empty one may only have met a limit */
+    bool is_full;      /* they have at least half of bytes_max */
     int32_t polls;     /* requests of its parts in flight */
 
     struct topic_lookup lookup;
     struct iggy_request request;
     struct iggy_fetch_messages_req fetch; /* partitions owned */
-    struct timer review;                  /* of a wait */
+    struct request_wait wait;
+
+    /* For page_request_limit_wait. */
+    struct timer patience;
+    int64_t heard_ms;    /* of the last call */
+    bool is_passed_over; /* Iggy has answered a later ping */
+    bool is_abandoned;
 
     struct work work;
     struct op slice; /* continues the conversion */
@@ -99,12 +118,27 @@ static inline bool page_request_waits(const struct page_request *r) {
 void request_part_fail(struct request_part *p, enum status st);
 void page_request_fail(struct page_request *r, enum status st);
 
+/*
+ * One partition must not delay the others. So what is in flight for several partitions is cancelled ABANDON_MS
+ * after the last call, if Iggy answers other requests. The parts that fail from then on are is_abandoned.
+ */
+void page_request_limit_wait(struct page_request *r);
+
 /* May start a prefetch. Converts the pages, ends the shared reads, and frees r. Nothing of r is in flight. */
 void page_request_finish(struct page_request *r);
+
+/* Waits until the parts that are not settled can be read; there is one. page_request_fetch follows. */
+void page_request_locate(struct page_request *r);
 
 /* fetch.c and poll.c: ask for all parts that are not settled. page_request_judge follows, perhaps at once. */
 void page_request_fetch(struct page_request *r);
 void page_request_poll(struct page_request *r, bool is_bulk);
+
+/* waits.c: before the FetchMessages of a SHARED_WAIT. False: no memory. */
+bool page_wait_begin(struct page_request *r) MUST_USE;
+
+/* After its result. Fails the parts whose messages it has withheld. */
+void page_wait_end(struct page_request *r);
 
 /* answers.c: the server has answered for a part. Its frame or that of the request holds the messages. */
 void request_part_answer(struct request_part *p, const struct message_page *page);

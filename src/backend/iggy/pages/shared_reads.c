@@ -122,8 +122,12 @@ static bool claim_accepts(const struct page_claim *claim, const struct shared_re
     if (read->kind == SHARED_WAIT)
         return claim->comes_back && claim->place.offset < claim->place.end;
 
+    if (!read->size.is_alone && (claim->size.is_alone || (claim->size.needs_end && !read->size.needs_end)))
+        return false;
+
     const bool is_recent = read->place.now_us >= claim->needs.asked_after_us;
-    const bool is_small = read->kind == SHARED_PAGE && read->size.bytes < claim->size.bytes / 2;
+    const bool is_share = read->size.is_alone && !read->is_planned; /* another one may be as late */
+    const bool is_small = read->kind == SHARED_PAGE && !is_share && read->size.bytes < claim->size.bytes / 2;
     return (is_recent || claim->needs.continues) && (claim->comes_back || !is_small);
 }
 

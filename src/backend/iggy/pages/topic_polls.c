@@ -9,6 +9,19 @@ void poll_start(struct poll_request *p, struct bridge_loop *l, const struct topi
     poll_start_at(p, l, &place, partition, &metadata->partitions[partition].context, done);
 }
 
+void poll_start_exact(struct poll_request *p, struct bridge_loop *l, const struct topic_metadata *metadata,
+                      uint32_t partition, op_fn *done) {
+    const int64_t end = ends_get(l->bridge->ends, metadata, (int32_t)partition).offset;
+    const bool is_behind_only_message =
+        end == 1 && p->body.strategy.kind == IGGY_FROM_OFFSET && p->body.strategy.value > 0;
+    if (!protocol_has_fetch_messages(metadata->version) || is_behind_only_message)
+        p->zero_check = ZERO_UNCHECKED;
+    else
+        p->zero_check = end == 0 ? ZERO_CHECK_FIRST : ZERO_CHECK_AFTER;
+
+    poll_start(p, l, metadata, partition, done);
+}
+
 enum end_source page_source(struct bridge *b, const struct topic_metadata *metadata) {
     if (iggy_cluster_nodes_count(b->settings.cluster) == 1)
         return END_ONLY_NODE;

@@ -9,6 +9,10 @@
 void poll_start(struct poll_request *p, struct bridge_loop *l, const struct topic_metadata *metadata,
                 uint32_t partition, op_fn *done);
 
+/* poll_start for a page that tells the end 0 from 1, if the protocol can. Not behind a known end of 1. */
+void poll_start_exact(struct poll_request *p, struct bridge_loop *l, const struct topic_metadata *metadata,
+                      uint32_t partition, op_fn *done);
+
 /* Who answers the reads of a topic. */
 enum end_source page_source(struct bridge *b, const struct topic_metadata *metadata);
 

@@ -67,7 +67,7 @@ enum status part_refusal(struct producer_part *part) {
     struct producers *ps = c->producer->loop->producers;
     const struct cluster_log *log = ps->loop->bridge->log;
 
-    if (!c->producer->writer || part_is_abandoned(part) ||
+    if (c->append->is_refused || !c->producer->writer || part_is_abandoned(part) ||
         (log && cluster_log_was_away(log, c->source.arrived_ms, now_of(c))))
         return ST_UNAVAILABLE;
     if (now_of(c) >= c->append->deadline_ms ||

@@ -615,6 +615,44 @@ TEST(a_new_producer_replaces_the_least_recently_used_one_or_shares) {
     rig_close(&rig);
 }
 
+/* G-2, G-3 */
+TEST(a_new_producer_continues_the_session_of_an_unused_one) {
+    for (int32_t sessions = 1; sessions <= 2; sessions++) {
+        next_sequences[4] = next_sequences[5] = 0;
+        rig_open(&rig, (struct rig_options){.sessions = sessions});
+        fake_add_topic(&rig.server, "kafka", "t", 1);
+        const int own = own_conn_of(4);
+
+        rig_run(&rig, age_producers, (int64_t[]){4, 0});
+        CHECK_EQ(conn_of(5), own);
+        CHECK_EQ(conn_of(4), conn_of(0));
+        CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_logout), 0);
+        rig_close(&rig);
+    }
+}
+
+static void sweep_after_idle_time(struct bridge_loop *l, void *is_open) {
+    struct producers *ps = l->producers;
+    ps->shared.used_ms -= l->bridge->settings.produce_session_idle_ms + 1;
+    ps->sweep.fire(&ps->sweep);
+    *(bool *)is_open = ps->shared.writer != NULL;
+}
+
+/* G-3 */
+TEST(an_unused_shared_session_ends_only_with_protocol_0_11) {
+    static const uint32_t versions[] = {IGGY_0_11, IGGY_0_12_2};
+    for (size_t i = 0; i < COUNT_OF(versions); i++) {
+        bool is_open;
+        rig_open(&rig, (struct rig_options){.version = versions[i]});
+        fake_add_topic(&rig.server, "kafka", "t", 1);
+        (void)conn_of(0);
+
+        rig_run(&rig, sweep_after_idle_time, &is_open);
+        CHECK_EQ(is_open, versions[i] != IGGY_0_11);
+        rig_close(&rig);
+    }
+}
+
 TEST(with_0_11_a_crowd_shares_the_lanes_that_join_batches) {
     rig_open(&rig, (struct rig_options){.sessions = 256, .version = IGGY_0_11});
     for (int64_t id = 1; id <= 20; id++)

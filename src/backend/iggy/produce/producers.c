@@ -64,6 +64,11 @@ static bool producer_is_unused(const struct producer *p, int64_t since_ms) {
     return list_empty(&p->calls) && p->lanes_count == 0 && p->used_ms <= since_ms;
 }
 
+/* With protocol 0.12, Iggy writes to each partition after the end of a session (G-3). */
+static bool producers_keep_sessions(const struct producers *ps) {
+    return ps->loop->bridge->version >= IGGY_0_12_0;
+}
+
 static void sweep_on_time(struct timer *t);
 
 /* Without memory for the timer, the next use of a producer tries again. */
@@ -82,7 +87,8 @@ static void sweep_on_time(struct timer *t) {
         if (producer_is_unused(p, since))
             producer_close(ps, p);
     }
-    if (ps->count == 0 && ps->shared.writer && producer_is_unused(&ps->shared, since))
+    if (!producers_keep_sessions(ps) && ps->count == 0 && ps->shared.writer &&
+        producer_is_unused(&ps->shared, since))
         writer_close(&ps->shared);
     sequence_gaps_sweep(&ps->sequence_gaps, now);
     record_gaps_sweep(&ps->record_gaps, now);
@@ -92,8 +98,35 @@ static void sweep_on_time(struct timer *t) {
 
 /* ---- the connection for an id ---- */
 
+/* Gives the id the session that has been unused longest (G-2). NULL: none has been unused for long enough. */
+static struct producer *producer_inherit(struct producers *ps, int64_t id, int64_t now) {
+    const int64_t since = now - PRODUCER_UNUSED_MS;
+    for (struct link *i = ps->used.next; i != &ps->used; i = i->next) {
+        struct producer *p = container_of(i, struct producer, use_link);
+        if (p->used_ms > since)
+            break;
+        if (!producer_is_unused(p, since) || !iggy_writer_has_idle_session(p->writer))
+            continue;
+
+        p->id = id;
+        list_remove(&p->id_link);
+        list_push_tail(bucket_of(ps, id), &p->id_link);
+        return p;
+    }
+    return NULL;
+}
+
 /* A new connection, if there is room or an unused one can be closed (G-2). NULL: use the shared one. */
 static struct producer *producer_add(struct producers *ps, int64_t id, int64_t now) {
+    /* Batches that the producer has in flight on the shared connection must not be overtaken. */
+    for (const struct link *i = ps->shared.calls.next; i != &ps->shared.calls; i = i->next)
+        if (container_of(i, struct producer_call, link)->producer_id == id)
+            return NULL;
+
+    struct producer *heir = producers_keep_sessions(ps) ? producer_inherit(ps, id, now) : NULL;
+    if (heir)
+        return heir;
+
     for (struct link *i = ps->used.next; ps->count >= ps->count_max && i != &ps->used;) {
         struct producer *unused = container_of(i, struct producer, use_link);
         i = i->next;
@@ -102,11 +135,6 @@ static struct producer *producer_add(struct producers *ps, int64_t id, int64_t n
     }
     if (ps->count >= ps->count_max)
         return NULL;
-
-    /* Batches that the producer has in flight on the shared connection must not be overtaken. */
-    for (const struct link *i = ps->shared.calls.next; i != &ps->shared.calls; i = i->next)
-        if (container_of(i, struct producer_call, link)->producer_id == id)
-            return NULL;
 
     struct producer *p = mem_take_zeroed(1, sizeof *p);
     if (!p)

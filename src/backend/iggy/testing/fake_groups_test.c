@@ -17,6 +17,7 @@ static struct fake_group *group_find(struct fake_server *f, const struct fake_to
 static struct fake_group *group_make(struct fake_server *f, const struct fake_topic *t, struct str name) {
     CHECK(f->groups_count < FAKE_GROUPS_MAX);
     struct fake_group *g = &f->groups[f->groups_count++];
+    f->other_changes++;
     *g = (struct fake_group){.there = true, .topic = t->id};
     memcpy(g->name, name.ptr, (size_t)name.len);
     return g;
@@ -41,6 +42,7 @@ void fake_on_delete_group(struct fake_call *c) {
     struct fake_group *g = group_find(c->f, t, in->group.name);
     if (g)
         g->there = false;
+    c->f->other_changes += g != NULL;
     fake_answer(c, g ? 0 : IGGY_ERR_CONSUMER_GROUP_ID_NOT_FOUND, NULL);
 }
 
@@ -73,6 +75,15 @@ static struct fake_offset *offset_find(struct fake_group *g, uint32_t partition)
     return NULL;
 }
 
+static void offset_set(struct fake_group *g, uint32_t partition, uint64_t offset) {
+    struct fake_offset *o = offset_find(g, partition);
+    if (!o) {
+        CHECK(g->offsets_count < FAKE_OFFSETS_MAX);
+        o = &g->offsets[g->offsets_count++];
+    }
+    *o = (struct fake_offset){partition, offset};
+}
+
 /* The group that a change is about. NULL: it has been refused. */
 static struct fake_group *change_group(struct fake_call *c, const struct iggy_consumer *consumer,
                                        struct str stream, struct str topic, uint32_t partition) {
@@ -95,17 +106,26 @@ void fake_on_store_offset(struct fake_call *c) {
     struct fake_group *g = change_group(c, &in->consumer, in->stream.name, in->topic.name, in->partition.id);
     if (!g)
         return;
-    struct fake_offset *o = offset_find(g, in->partition.id);
-    if (!o) {
-        CHECK(g->offsets_count < FAKE_OFFSETS_MAX);
-        o = &g->offsets[g->offsets_count++];
-    }
-    *o = (struct fake_offset){in->partition.id, in->offset};
+    offset_set(g, in->partition.id, in->offset);
     fake_answer(c, 0, NULL);
+}
+
+/* The write with which the gateway finds the end of a replay (G-70). */
+static void on_probe(struct fake_call *c, const struct iggy_delete_consumer_offset_req *in) {
+    const struct fake_topic *t = fake_topic_of(c->f, in->stream.name, in->topic.name);
+    fake_answer(c,
+                !t || in->partition.id >= t->partitions_count   ? IGGY_ERR_RESOURCE_NOT_FOUND
+                : c->h->partition_incarnation != t->incarnation ? IGGY_ERR_HISTORY_UNAVAILABLE
+                                                                : IGGY_ERR_CONSUMER_OFFSET_NOT_FOUND,
+                NULL);
 }
 
 void fake_on_delete_offset(struct fake_call *c) {
     const struct iggy_delete_consumer_offset_req *in = fake_decoded(c);
+    if (in->consumer.kind == IGGY_CONSUMER) {
+        on_probe(c, in);
+        return;
+    }
     struct fake_group *g = change_group(c, &in->consumer, in->stream.name, in->topic.name, in->partition.id);
     if (!g)
         return;
@@ -146,6 +166,15 @@ bool fake_offset(struct fake_server *f, const char *topic, const char *group, ui
 void fake_add_group(struct fake_server *f, const char *topic, const char *group) {
     fake_lock(f);
     group_make(f, fake_topic_named(f, topic), str_of(group));
+    fake_unlock(f);
+}
+
+void fake_set_offset(struct fake_server *f, const char *topic, const char *group, uint32_t partition,
+                     uint64_t offset) {
+    fake_lock(f);
+    const struct fake_topic *t = fake_topic_named(f, topic);
+    struct fake_group *g = group_find(f, t, str_of(group));
+    offset_set(g ? g : group_make(f, t, str_of(group)), partition, offset);
     fake_unlock(f);
 }
 

@@ -8,6 +8,9 @@
 bool fake_offset(struct fake_server *f, const char *topic, const char *group, uint32_t partition,
                  uint64_t *out);
 void fake_add_group(struct fake_server *f, const char *topic, const char *group);
+/* As a commit through another gateway, which creates the group. */
+void fake_set_offset(struct fake_server *f, const char *topic, const char *group, uint32_t partition,
+                     uint64_t offset);
 bool fake_has_group(struct fake_server *f, const char *topic, const char *group);
 
 /* --- for fake_server_test.c, with the lock held --- */

@@ -89,6 +89,8 @@ void fake_on_poll(struct fake_call *c) {
                     NULL);
         return;
     }
+    if (t->unanswered[partition])
+        return;
     if (f->version >= IGGY_0_12_0 && c->h->partition_incarnation != t->incarnation) {
         fake_answer(c, IGGY_ERR_HISTORY_UNAVAILABLE, NULL);
         return;
@@ -180,6 +182,7 @@ void fake_on_fetch(struct fake_call *c) {
     struct fake_topic *t = fake_topic_of(f, in->stream.name, in->topic.name);
     f->fetch = *in;
     CHECK(in->partitions_count > 0 && in->partitions_count <= IGGY_FETCH_PARTITIONS_MAX);
+    f->fetch_partition_bytes = in->partitions[0].bytes_max;
     CHECK(in->request_timeout_us >= in->wait_us + 1000000 && in->wait_us <= IGGY_POLL_WAIT_US_MAX);
     CHECK(in->min_count > 0 && in->min_count <= in->count);
     for (uint32_t i = 0; i < in->partitions_count; i++)
@@ -189,6 +192,13 @@ void fake_on_fetch(struct fake_call *c) {
         fake_answer(c, IGGY_ERR_TOPIC_ID_NOT_FOUND, NULL);
         return;
     }
+    for (const struct iggy_fetch_partition *p = in->partitions; p < in->partitions + in->partitions_count;
+         p++)
+        if (!section_code(t, p) && t->unanswered[p->partition_id] &&
+            (in->wait_us == 0 || p->strategy.value < t->next_offset[p->partition_id]))
+            return;
+
+    const uint32_t reads_max = f->sections_max > 0 ? f->sections_max : READS_MAX;
     struct iggy_fetch_section *sections = fake_take(in->partitions_count * sizeof *sections);
     struct iggy_fetch_messages_res res = {.sections = sections};
     struct wbuf out;
@@ -200,7 +210,7 @@ void fake_on_fetch(struct fake_call *c) {
         int64_t left = (int64_t)in->bytes_max - (int64_t)out.bytes;
         const struct iggy_fetch_partition *p = &in->partitions[i];
         if (!section_code(t, p) && (p->strategy.value >= t->next_offset[p->partition_id] ||
-                                    left < IGGY_POLL_BYTES_MIN || res.sections_count >= READS_MAX))
+                                    left < IGGY_POLL_BYTES_MIN || res.sections_count >= reads_max))
             continue; /* only a partition that is read or refused has a section */
         struct iggy_fetch_section *s = &sections[res.sections_count++];
         if (section_read(f, t, p, left, &out, s)) {
@@ -386,6 +396,7 @@ void fake_mute(struct fake_server *f, const char *topic, uint32_t partition, boo
 void fake_grow(struct fake_server *f, const char *topic, uint32_t partitions_count) {
     fake_lock(f);
     fake_topic_named(f, topic)->partitions_count = partitions_count;
+    f->other_changes++;
     fake_unlock(f);
 }
 

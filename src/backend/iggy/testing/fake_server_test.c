@@ -51,6 +51,7 @@ static void answer(struct fake_server *f, int conn, const struct iggy_request_he
     const struct iggy_command *c = iggy_command_of(r, f->version);
     struct iggy_header h = {.frame = {.kind = IGGY_REPLY},
                             .reply = {.request = r->request, .operation = r->operation}};
+    h.reply.commit = f->changes + f->other_changes;
     struct wbuf body;
     enum status st;
     if (!iggy_operation_has_result(r->operation))

@@ -46,11 +46,12 @@ struct fake_topic {
     uint8_t options[256];
     int32_t options_len;
     uint64_t next_offset[FAKE_PARTITIONS_MAX];
-    uint64_t start[FAKE_PARTITIONS_MAX]; /* of the oldest message */
-    uint64_t lost[FAKE_PARTITIONS_MAX];  /* offsets without a message, by fake_raise_end */
-    uint32_t code[FAKE_PARTITIONS_MAX];  /* polls of it are refused with this; 0: they aren't */
-    bool mute[FAKE_PARTITIONS_MAX];      /* polls of it bring nothing */
-    uint64_t polled_count;               /* messages that polls of all partitions have returned */
+    uint64_t start[FAKE_PARTITIONS_MAX];  /* of the oldest message */
+    uint64_t lost[FAKE_PARTITIONS_MAX];   /* offsets without a message, by fake_raise_end */
+    uint32_t code[FAKE_PARTITIONS_MAX];   /* polls of it are refused with this; 0: they aren't */
+    bool mute[FAKE_PARTITIONS_MAX];       /* polls of it bring nothing */
+    bool unanswered[FAKE_PARTITIONS_MAX]; /* a poll or fetch that names it gets no response */
+    uint64_t polled_count;                /* messages that polls of all partitions have returned */
 };
 
 /* A batch that is kept. */
@@ -139,6 +140,7 @@ struct fake_server {
     uint64_t message_bytes;                 /* what get_topic says that one takes; 0: nothing */
     uint32_t page_examined;  /* a page of a list is chosen from this many places; 0: from all */
     uint32_t poll_count_max; /* a poll for more is hung up on; 0: none is */
+    uint32_t sections_max;   /* of a fetch's response; 0: 64, as Iggy */
     bool repeats_cursor;     /* each page of streams names the same next one */
     const char *release;     /* that logins name; NULL: "fake" */
     uint32_t page_count_max; /* fake_shorten_pages */
@@ -146,6 +148,7 @@ struct fake_server {
     int waiting_count;
     int cancels;                          /* of those, by request */
     struct iggy_fetch_messages_req fetch; /* the last one's numbers */
+    uint32_t fetch_partition_bytes;       /* the limit of its first partition */
 
     uint32_t hold;       /* answers of this command wait; 0: none */
     uint32_t fail;       /* this command ... */
@@ -157,10 +160,11 @@ struct fake_server {
         checks_numbers; /* of producers: what comes twice is stored once, and what doesn't follow is refused */
     struct fake_producer producers[FAKE_PRODUCERS_MAX];
     int producers_count;
-    uint64_t era;        /* sessions of earlier ones are not known any more */
-    bool shows_changes;  /* the user may follow them */
-    uint64_t changes;    /* of topics, so far */
-    uint8_t changes_log; /* of its id, the first byte */
+    uint64_t era;           /* sessions of earlier ones are not known any more */
+    bool shows_changes;     /* the user may follow them */
+    uint64_t changes;       /* of topics, so far */
+    uint64_t other_changes; /* of metadata, such as groups; each response has the sum of the two */
+    uint8_t changes_log;    /* of its id, the first byte */
     struct fake_held held[FAKE_HELD_MAX];
     int held_count;
 

@@ -29,6 +29,24 @@ TEST(a_trim_waits_for_sizes_that_show_the_last_deletion) {
     CHECK_EQ(trim_plan(&(struct trim_claim){0}, &late, &need, NOW_MS, &claim), TRIM_WAIT);
 }
 
+/* Iggy can restart between the poll for the first message and the GetTopic (G-70). */
+TEST(no_counters_of_a_replay_let_a_trim_delete_a_needed_segment) {
+    const struct trim_need last_two = {.base = 1090, .bytes = SEGMENT_BYTES + 4096};
+    struct trim_claim claim;
+
+    /* The segments from offset 1000 on are needed. The replay can begin with ten that were deleted since. */
+    for (uint64_t start = 0; start <= 1000; start += 100) {
+        for (uint64_t end = start; end <= 1200; end += 100) {
+            const int64_t full_count = (int64_t)(end - start) / 100;
+            const struct trim_view view = {
+                1000, end, end - start, full_count * SEGMENT_BYTES, full_count + 1, SEGMENT_BYTES};
+            const struct trim_view uncounted = {1000, 1200, 0, 0, full_count + 1, SEGMENT_BYTES};
+            CHECK(trim_plan(&(struct trim_claim){0}, &view, &last_two, NOW_MS, &claim) != TRIM_CLAIM);
+            CHECK(trim_plan(&(struct trim_claim){0}, &uncounted, &last_two, NOW_MS, &claim) != TRIM_CLAIM);
+        }
+    }
+}
+
 TEST(a_trim_needs_enough_bytes_and_enough_segments) {
     struct trim_view large_batch = three, small_segments = three;
     struct trim_claim claim;

@@ -62,6 +62,7 @@ static void delete_on_answer(struct op *op) {
         delete_settings(c);
     } else {
         *drop = (struct offsets_drop){.topic = {m->name, m->facts.topic_id, m->facts.created_us},
+                                      .id = m->facts.id,
                                       .deadline_ms = loop_now_ms(c->loop->loop) + CHANGE_STORE_MS_MIN};
         offsets_drop_start(c->loop, drop, delete_on_dropped);
     }

@@ -7,6 +7,7 @@
 #include "backend/iggy/topics/topics.h"
 #include "backend/iggy/metadata/listing.h"
 #include "backend/iggy/metadata/other_streams.h"
+#include "backend/iggy/metadata/replica_watch.h"
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/settings/settings_view.h"
 #include "net/loop.h"
@@ -58,7 +59,8 @@ static enum status topic_fill(struct topics_job *job, struct str name, const str
                                   .is_internal = facts->is_internal,
                                   .stream_id = facts->stream,
                                   .topic_id = facts->topic_id};
-    if (out->name.len < 0)
+    if (out->name.len < 0 ||
+        (job->call->with_replicas && replica_watch_fill(b->replica_watch, job->call->arena, out)))
         return ST_NO_MEMORY;
     if (!job->call->with_settings)
         return ST_OK;
@@ -86,21 +88,48 @@ static void part_on_pause(struct call_pause *pause) {
     topics_end_one(p->job);
 }
 
+static void part_fill(struct topics_part *p, struct str name, const struct topic_facts *facts) {
+    p->part->status = facts_may(topic_use_of(p->job->call), facts);
+    if (!p->part->status)
+        p->part->status = topic_fill(p->job, name, facts, &p->part->found);
+}
+
+/* This loop may never have looked the topic up, if its client has used another gateway. False: not known. */
+static bool part_fill_known(struct topics_part *p) {
+    const struct topic_metadata *cached = metadata_cached(p->job->loop, p->part->topic, &p->part->id);
+    if (cached) {
+        part_fill(p, cached->name, &cached->facts);
+        return true;
+    }
+    if (p->job->call->waits_unless) /* it can wait for Iggy, and the list may lack a change */
+        return false;
+
+    struct listing *list = replica_watch_listing(p->job->loop->bridge->replica_watch);
+    const struct listed_topic *listed = nullptr;
+    if (list && list->topics_count > 0)
+        listed = p->part->topic.len >= 0 ? listing_find(list, p->part->topic)
+                                         : listing_find_id(list, &p->part->id);
+
+    const bool is_listed = listed != nullptr;
+    if (is_listed)
+        part_fill(p, listed->name, &listed->facts);
+    listing_unref(list);
+    return is_listed;
+}
+
 /* While the server is unreachable, a known topic counts as existing: after an error, clients would give up its partitions. */
 static void topics_on_part(struct op *op) {
     struct topics_part *p = container_of(op, struct topics_part, lookup.op);
     enum status st = op->status;
-    const struct topic_metadata *metadata = p->lookup.metadata;
-    if (st == ST_UNAVAILABLE || st == ST_TIMED_OUT || st == ST_LOGIN_REFUSED)
-        metadata = metadata_cached(p->job->loop, p->part->topic, &p->part->id);
-    if (!metadata && topics_repeat(p->job, &st, &p->pause, part_on_pause))
-        return;
+    const bool is_unreachable = st == ST_UNAVAILABLE || st == ST_TIMED_OUT || st == ST_LOGIN_REFUSED;
+    if (p->lookup.metadata) {
+        part_fill(p, p->lookup.metadata->name, &p->lookup.metadata->facts);
+    } else if (!is_unreachable || !part_fill_known(p)) {
+        if (topics_repeat(p->job, &st, &p->pause, part_on_pause))
+            return;
+        p->part->status = st;
+    }
 
-    if (metadata)
-        st = facts_may(topic_use_of(p->job->call), &metadata->facts);
-    if (metadata && !st)
-        st = topic_fill(p->job, metadata->name, &metadata->facts, &p->part->found);
-    p->part->status = st;
     metadata_unref(p->lookup.metadata);
     topics_end_one(p->job);
 }

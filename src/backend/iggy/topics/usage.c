@@ -2,22 +2,33 @@
  * The sizes of topics, as the Iggy server reports them.
  *
  *   iggy_usage_op -> [all topics: listing_get] -> usage_look_up, several at a time -> usage_on_metadata -> usage_end
+ *                                                                           ^- usage_on_ends <-'
+ *
+ * Counters of a single server that prove no end are confirmed by a read first, once for each partition (D2-64).
  */
+#include "backend/iggy/core/abilities.h"
 #include "backend/iggy/metadata/ends.h"
 #include "backend/iggy/metadata/listing.h"
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/settings/settings_log.h"
 #include "backend/iggy/topics/topics.h"
+#include "base/clock.h"
+#include "base/mem.h"
 #include "base/saturating.h"
 #include "net/fan_out.h"
 #include "net/loop.h"
 
 #define LOOKUPS_MAX 16 /* at a time, so that other requests do not wait for all of them */
 
+/* This long after a failed connection, a partition that cannot be read no longer hides the sizes of all others. */
+#define REPLAY_MS_MAX ((int64_t)300000)
+
 struct usage_lookup {
     struct usage_job *job;
     struct backend_topic_usage *topic; /* gets the answer */
     struct topic_lookup lookup;
+    struct backend_offsets ends; /* parts: owned while it runs */
+    bool has_read_ends;
 };
 
 /* In the call's arena. */
@@ -32,6 +43,15 @@ struct usage_job {
 
 static void usage_on_metadata(struct op *op);
 
+static void usage_ask(struct usage_lookup *lookup, int64_t newer_than_ms) {
+    const struct backend_usage *call = lookup->job->call;
+    lookup->lookup = (struct topic_lookup){.name = lookup->topic->name,
+                                           .newer_than_ms = newer_than_ms,
+                                           .deadline_ms = call->deadline_ms,
+                                           .use = {call->user, ACTION_DESCRIBE_TOPIC}};
+    topic_look_up(lookup->job->loop, &lookup->lookup, usage_on_metadata);
+}
+
 static bool usage_look_up(struct fan_out *fan, void *worker, int32_t index) {
     struct usage_job *job = container_of(fan, struct usage_job, fan);
     struct backend_usage *call = job->call;
@@ -41,11 +61,8 @@ static bool usage_look_up(struct fan_out *fan, void *worker, int32_t index) {
 
     lookup->job = job;
     lookup->topic = &call->topics[index];
-    lookup->lookup = (struct topic_lookup){.name = lookup->topic->name,
-                                           .newer_than_ms = job->began_ms,
-                                           .deadline_ms = call->deadline_ms,
-                                           .use = {call->user, ACTION_DESCRIBE_TOPIC}};
-    topic_look_up(job->loop, &lookup->lookup, usage_on_metadata);
+    lookup->has_read_ends = false;
+    usage_ask(lookup, job->began_ms);
     return true;
 }
 
@@ -77,7 +94,7 @@ static enum status usage_fill(struct bridge *b, struct arena *a, const struct to
     for (int64_t i = 0; i < out->partitions_count; i++) {
         const struct partition_metadata *p = &metadata->partitions[i];
         int64_t end = ends_get(b->ends, metadata, (int32_t)i).offset;
-        const int64_t start = metadata_start(p);
+        const int64_t start = end == 1 && metadata_end(p) == 0 ? 1 : metadata_start(p);
         out->partitions[i] = (struct backend_partition_usage){start, end, saturating_add(0, p->size_bytes)};
         out->records = saturating_add(out->records, end > start ? (uint64_t)(end - start) : 0);
         out->size_bytes = saturating_add(out->size_bytes, p->size_bytes);
@@ -85,10 +102,87 @@ static enum status usage_fill(struct bridge *b, struct arena *a, const struct to
     return ST_OK;
 }
 
+/* ---- counters that prove no end ---- */
+
+/* They may be from a replay, or show no message although one has expired (D3-8). */
+static bool partition_needs_read(struct bridge_loop *l, const struct topic_metadata *m, int32_t partition) {
+    const struct partition_metadata *p = &m->partitions[partition];
+    const struct known_end known = ends_get(l->bridge->ends, m, partition);
+    const int64_t end = metadata_end(p);
+    if (known.checked_us == 0 && end == 0 && protocol_has_fetch_messages(m->version))
+        return true;
+
+    /* A lost connection alone is no reason to read each partition. A replay begins without a counted message. */
+    const bool is_suspect =
+        known.checked_us == 0 || end < known.offset || (end > 0 && p->messages_count == 0);
+    return is_suspect && !metadata_has_replayed(l, m, partition);
+}
+
+/* A topic that is younger than the last failed connection has had no replay. Iggy may still be creating it. */
+static bool topic_may_replay(const struct bridge_loop *l, const struct topic_metadata *m) {
+    const int64_t calm_ms = loop_now_ms(l->loop) - iggy_cluster_troubled_ms(l->bridge->settings.cluster);
+    return calm_ms < REPLAY_MS_MAX && m->facts.created_us / 1000 <= (uint64_t)(clock_wall_ms() - calm_ms);
+}
+
+/* The reads have reported their ends to metadata/ends.h. The other counters are final in a new lookup. */
+static void usage_on_ends(struct op *op) {
+    struct usage_lookup *lookup = container_of(op, struct usage_lookup, ends.op);
+    struct usage_job *job = lookup->job;
+    for (int32_t i = 0; i < lookup->ends.parts_count; i++) {
+        const enum status st = lookup->ends.parts[i].status;
+        if ((st == ST_UNAVAILABLE || st == ST_TIMED_OUT) &&
+            topic_may_replay(job->loop, lookup->lookup.metadata))
+            job->call->status = st;
+    }
+
+    mem_free(lookup->ends.parts);
+    metadata_unref(lookup->lookup.metadata);
+    if (job->call->status)
+        fan_out_continue(&job->fan, lookup);
+    else
+        usage_ask(lookup, loop_now_ms(job->loop->loop));
+}
+
+/* True: usage_on_ends follows. In a cluster, the counters are those of any replica, and are reported as they are. */
+static bool usage_read_ends(struct usage_lookup *lookup) {
+    const struct usage_job *job = lookup->job;
+    const struct topic_metadata *m = lookup->lookup.metadata;
+    struct bridge *b = job->loop->bridge;
+    if (lookup->has_read_ends || iggy_cluster_nodes_count(b->settings.cluster) > 1)
+        return false;
+
+    struct backend_offsets *ends = &lookup->ends;
+    *ends = (struct backend_offsets){.arena = job->call->arena, .deadline_ms = job->call->deadline_ms};
+    for (int32_t i = 0; i < (int32_t)m->partitions_count; i++) {
+        if (!partition_needs_read(job->loop, m, i))
+            continue;
+        if (!ends->parts)
+            ends->parts = mem_take_zeroed(m->partitions_count, sizeof *ends->parts);
+        if (!ends->parts) {
+            job->call->status = ST_NO_MEMORY;
+            return false;
+        }
+        ends->parts[ends->parts_count++] =
+            (struct backend_offset_part){.topic = m->name, .partition = i, .kind = OFFSET_LATEST};
+    }
+    if (!ends->parts)
+        return false;
+
+    lookup->has_read_ends = true;
+    op_init(&ends->op, job->loop->loop, usage_on_ends);
+    backend_offsets(&b->base, ends);
+    return true;
+}
+
+/* ---- the topics ---- */
+
 static void usage_on_metadata(struct op *op) {
     struct usage_lookup *lookup = container_of(op, struct usage_lookup, lookup.op);
     struct backend_usage *call = lookup->job->call;
     struct topic_metadata *metadata = lookup->lookup.metadata;
+    if (metadata && usage_read_ends(lookup))
+        return;
+
     enum status st =
         metadata ? usage_fill(lookup->job->loop->bridge, call->arena, metadata, lookup->topic) : op->status;
     if (st == ST_NOT_FOUND || st == ST_DENIED)

@@ -2,13 +2,12 @@
 
 import time
 from collections import Counter
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 
 from tests.bridge.cluster.faults import log_audit
 from tests.bridge.cluster.faults.witness import GROUPS, LATE, mark
-from tests.support import wire
+from tests.support import apache, wire
 from tests.support.gateways import SLOTS
-from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.steady import LIBRARIES
 from tests.support.wait import TimedOut
 
@@ -159,12 +158,16 @@ PARTITIONS = [
 ]
 
 
+def has_fragile_nodes(kind):
+    """Whether the run allows for the faults of Iggy 0.9's three nodes (tests/bridge/apache/README.md)."""
+    return kind == "apache-cluster" and apache.version().generation == "0.11"
+
+
 def last_offsets(run, address):
     offsets = []
 
     def node_answers():
-        with suppress(OSError, wire.Refusal, wire.Silence), closing(wire.Connection(address, seconds=30)) as iggy:
-            iggy.login(ROOT_USER, ROOT_PASSWORD)
+        with suppress(OSError, wire.Refusal, wire.Silence), wire.Client(address, 30) as iggy:
             offsets[:] = [iggy.poll(*partition, kind=log_audit.FIRST, count=1)[1] for partition in PARTITIONS]
         return offsets
 
@@ -219,13 +222,17 @@ def let_nodes_catch_up(run):
 
 @contextmanager
 def node_is_away(run, node, leave, come_back):
-    """The waits keep the test's own logins out of elections, where one can block Iggy (tests/bridge/apache)."""
+    """The waits keep the test's own logins out of elections, where one can block Iggy 0.9 (tests/bridge/apache)."""
+    is_fragile = has_fragile_nodes(run.kind)
     leave(node)
-    run.wait(ELECTION_SECONDS)
+    if is_fragile:
+        run.wait(ELECTION_SECONDS)
     yield
+
     come_back(node)
-    run.wait(ELECTION_SECONDS)
-    let_nodes_catch_up(run)
+    if is_fragile:
+        run.wait(ELECTION_SECONDS)
+        let_nodes_catch_up(run)
 
 
 def node_is_killed(run, node):

@@ -31,7 +31,7 @@ class History(Ordeal):
         self.has_tls = "IGGY_TLS_CA_FILE" in gateways.settings
         self.lone, self.recreated = None, []
         self.log_starts = {node: Path(gateways[node].log_path).stat().st_size for node in NODES}
-        if kind == "apache-cluster":
+        if blows.has_fragile_nodes(kind):
             self.audit = CopyAudits(gateways.server, gateways.server.ca)
 
     def protocols(self, name):
@@ -42,7 +42,7 @@ class History(Ordeal):
         own = {"CLUSTER": "off", "IGGY_STREAM": abandoned.STREAM, "host": self.network.host("lone")}
         lone = gateway(",".join(self.gateways.iggy_addresses), folder / "lone", **self.gateways.settings | own)
         with connect(self.gateways.cleanup.enter_context(lone)) as conn:
-            assert mktopic(conn, abandoned.TOPIC) == 0
+            assert mktopic(conn, abandoned.TOPIC, rf=-1) == 0
 
         self.lone = abandoned.LoneCommits(lone)
         self.spawn(self.lone.work, self.witness.closing)
@@ -137,14 +137,14 @@ class History(Ordeal):
     def play(self):
         """Two faults around the gateways, and one of Iggy's nodes."""
         chance, around = self.chance, network_faults.AROUND_GATEWAYS
-        faults = [*chance.sample(around, 2), chance.choice(network_faults.OF_IGGY[self.kind])]
-        if self.kind != "apache-cluster":  # a node of Apache's does not catch up under load, so its fault is last
+        faults = [*chance.sample(around, 2), chance.choice(network_faults.of_iggy(self.kind))]
+        if not blows.has_fragile_nodes(self.kind):  # a node of Iggy 0.9 does not catch up under load, so its fault is last
             chance.shuffle(faults)
 
         for fault in faults:
             is_mixed = fault not in network_faults.NEED_ALL_GATEWAYS
             of_gateway = is_mixed and chance.random() < 0.6 and next(self.gateway_faults)
-            has_quorum_to_spare = self.kind == "cluster" and fault in around
+            has_quorum_to_spare = len(self.iggy_hosts) > 1 and not blows.has_fragile_nodes(self.kind) and fault in around
             of_iggy = is_mixed and has_quorum_to_spare and chance.random() < 0.3 and next(self.iggy_faults)
 
             if chance.random() < 0.3:
@@ -157,7 +157,7 @@ class History(Ordeal):
 
 @contextlib.contextmanager
 def history(kind, folder, seed, iggy_tls=None):
-    """kind: a key of network_faults.OF_IGGY. iggy_tls: an Authority."""
+    """kind: a key of blows.OF_IGGY. iggy_tls: an Authority."""
     names = [*blows.TOPICS, OLD_JAVA]
     with (
         Network() as network,

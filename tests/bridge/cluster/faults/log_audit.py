@@ -1,6 +1,5 @@
 """A reader of the cluster log, written from docs/internals/CLUSTER_LOG.md and not from the gateway's code."""
 
-import contextlib
 import io
 import itertools
 import re
@@ -10,13 +9,12 @@ from tests.bridge.apache.nodes import PROBE
 from tests.support import wire
 from tests.support.apache import Apache
 from tests.support.gateways import SLOTS, slot_of
-from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 STREAM, TOPIC = "kafka.meta", "cluster_log"
 HEAD = struct.Struct("<BBiQQqQq")
 CLAIM, WRITE = 4, 5
 SET, DELETE_KEY, DELETE_GROUP = 1, 2, 3
-GET_TOPIC, FIRST = 300, 3
+FIRST = 3
 MARK = re.compile(rb"<mark (\d+)>")
 
 # Iggy keeps 64 MiB of a partition. It deletes whole segments, and only from time to time.
@@ -96,9 +94,7 @@ class Audit:
                         self.counted.setdefault(commit, node)
 
     def _check_bounds(self, iggy):
-        reply = iggy.read(GET_TOPIC, wire.ident(STREAM) + wire.ident(TOPIC))
-        topic, at = wire.topic_header(reply)
-        for number, *_, size, _ in wire.partition_list(reply, at, topic["partitions"])[0]:
+        for number, *_, size, _ in iggy.topic(STREAM, TOPIC)["parts"]:
             assert size <= PARTITION_BYTES_MAX, f"partition {number} of the log has {size} bytes"
             self.peak_bytes = max(self.peak_bytes, size)
 
@@ -110,8 +106,7 @@ class Audit:
     def missing(self, acknowledged, reported):
         """Reads on. Returns those of the commits that have not counted so far, or the error of a node."""
         try:
-            with contextlib.closing(wire.Connection(next(self.addresses), seconds=30, ca=self.ca)) as iggy:
-                iggy.login(ROOT_USER, ROOT_PASSWORD)
+            with wire.Client(next(self.addresses), 30, self.ca) as iggy:
                 for slot in self.slots:
                     self._read(iggy, slot)
                 self._check_bounds(iggy)

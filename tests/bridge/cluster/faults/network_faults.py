@@ -229,9 +229,10 @@ AROUND_GATEWAYS = [
     requests_are_overtaken,
 ]
 OF_ONE_NODE = [leader_loses_its_peers, links_of_a_node_fail, network_splits, machine_dies]
-OF_IGGY = {
-    "cluster": [*OF_ONE_NODE, quorum_and_gateways_die],
-    "apache-cluster": OF_ONE_NODE,  # the loss of a quorum blocks its partitions (tests/bridge/apache/README.md)
-    "0.11": [machine_dies, quorum_and_gateways_die],
-}
 NEED_ALL_GATEWAYS = [last_gateway_loses_iggy, requests_are_overtaken, quorum_and_gateways_die]
+
+
+def of_iggy(kind):
+    if blows.has_fragile_nodes(kind):
+        return OF_ONE_NODE  # the loss of a quorum blocks its partitions (tests/bridge/apache/README.md)
+    return [*([machine_dies] if kind == "0.11" else OF_ONE_NODE), quorum_and_gateways_die]

@@ -206,8 +206,8 @@ class Ordeal:
             if chance.random() < 0.5:
                 self._strike(stack, next(self.iggy_faults), chance.randrange(3))
 
-            # While a node of Apache's is away, a partition can lack its quorum (tests/bridge/apache/README.md).
-            lacks_node = not self.gateways.cluster and self.gateways.server.away
+            # While a node of Iggy 0.9 is away, a partition can lack its quorum (tests/bridge/apache/README.md).
+            lacks_node = blows.has_fragile_nodes(self.kind) and self.gateways.server.away
             if chance.random() < 0.5 or lacks_node:
                 self.wait(chance.uniform(0, 8))  # ends before, during or after the takeover
             else:
@@ -257,9 +257,9 @@ def ledger(kind, name):
     tolerated = {REREAD}
     if name != "verifiable":
         tolerated |= {RESET, *(() if name.startswith(IDEMPOTENT) else AT_LEAST_ONCE)}
-    if kind != "cluster":
+    if kind == "0.11" or blows.has_fragile_nodes(kind):
         tolerated |= {*AT_LEAST_ONCE}
-    if kind == "apache-cluster":
+    if blows.has_fragile_nodes(kind):
         tolerated |= {END_BACK, GAP, MOVED, RESET}
     return Ledger(*tolerated)
 
@@ -271,17 +271,14 @@ def ordeal(kind, folder, seed, ballast=20_000, names=blows.TOPICS, make=Ordeal, 
     say(f"--seed={seed}; logs and data: {folder}")
     settings |= {"links": "network" not in settings, "TOPIC_DURABILITY": "persisted"}
     gateways = deployment(kind, folder, gateways=3, **settings)
-    if kind == "cluster":
-        gateways.server.settings["IGGY_LISTEN_VERSIONS"] = "any"  # the audit speaks protocol 0.11
-    elif kind == "apache-cluster":
-        gateways.server.inbox = 65_536  # a node never gets back the writes that a full inbox drops
+    if kind == "apache-cluster":
         gateways.server.niceness = -10  # beside JVMs that start, a leader that checks logins misses its heartbeats
 
     # The pool ends last, because its threads may wait for a paused gateway.
     with ThreadPoolExecutor(12) as pool, gateways, contextlib.ExitStack() as stack:
         with gateways.connect(SURVIVOR) as conn:
             for topic, partitions in ({TOPIC: PARTITIONS} | dict.fromkeys(names, 3)).items():
-                assert mktopic(conn, topic, partitions) == 0
+                assert mktopic(conn, topic, partitions, rf=-1) == 0
 
         run = make(gateways, pool, kind, seed)
         try:

@@ -10,7 +10,6 @@ pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.spread, pytest.mar
 
 # Alone, because on a busy machine the nodes hold elections, which can block a partition before any fault.
 APACHE = [pytest.mark.apache, pytest.mark.history, pytest.mark.alone]
-APACHE += [pytest.mark.needs("iggy_python"), pytest.mark.protocol_0_11]
 
 
 def histories(name, kind, count, marks):

@@ -16,7 +16,7 @@ from tests.support import effort
 pytestmark = [pytest.mark.slow, pytest.mark.needs("standin", "steady")]
 
 BALLAST = 150_000  # bytes per second: a slot is trimmed after 8 minutes
-APACHE = [pytest.mark.apache, pytest.mark.history, pytest.mark.needs("iggy_python"), pytest.mark.protocol_0_11]
+APACHE = [pytest.mark.apache, pytest.mark.history]
 
 
 def endure(kind, folder, seconds):

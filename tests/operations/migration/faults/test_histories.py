@@ -45,6 +45,5 @@ def test_equal_holds_while_both_sides_restart(brokers, tmp_path, seed, counts):
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.apache
-@pytest.mark.real_iggy
 def test_equal_holds_in_front_of_apaches_server(brokers, tmp_path, seed, counts):
     move(brokers, "apache", tmp_path, seed, counts)

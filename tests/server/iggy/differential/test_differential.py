@@ -24,7 +24,6 @@ def test_the_log_gives_the_recorded_results_and_shows_each_accepted_difference(t
 
 @pytest.mark.apache
 @pytest.mark.protocol_0_11
-@pytest.mark.real_iggy
 @pytest.mark.parametrize("number", range(7))
 def test_the_log_gives_the_results_of_a_running_server(tmp_path, number):
     seed = number and effort.seed() + number  # the first is the tour

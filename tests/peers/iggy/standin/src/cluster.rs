@@ -3,7 +3,7 @@
 //! A node is named by its place in the list. The primary of a view is the replica `view % nodes`, and
 //! replica r has the place `(r + 1) % nodes`, so a client that takes one for the other fails.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::{Duration, Instant};
 
 use iggy::prelude::IggyError;
@@ -16,6 +16,7 @@ use crate::gaps::Gaps;
 use crate::host::Host;
 use crate::isolation::Isolation;
 use crate::producers::Producers;
+use crate::window::Window;
 
 /// A healthy follower learns of a commit after this time.
 const FOLLOWER_DELAY: Duration = Duration::from_millis(100);
@@ -74,6 +75,11 @@ pub struct Group {
     pub gaps: Gaps,
     pub producers: Producers,
     pub disk_fault: Option<DiskFault>,
+    pub window: Window,
+    /// No read of messages finishes.
+    pub is_stalled: bool,
+    /// The places of the nodes with a copy. Empty: all nodes.
+    members: Vec<usize>,
 }
 
 #[derive(Default)]
@@ -84,6 +90,8 @@ pub struct Cluster {
     pub groups: HashMap<Key, Group>,
     /// The replication factors that clients or `default_factor` have chosen, by id and creation time of the topic.
     pub factors: HashMap<(u32, u64), u32>,
+    /// The topics whose sums can differ from the listener's because of a window, by id and creation time.
+    pub windowed: HashSet<(u32, u64)>,
     /// `cluster.default_replication_factor`. Without it, every node has a copy.
     pub default_factor: Option<u32>,
     /// The listener has producers from before this process, so it alone judges their sequences.
@@ -120,6 +128,36 @@ impl Cluster {
         self.place_of(view)
     }
 
+    /// Gives a partition with fewer copies than nodes its members: the primary, and then nodes that are up.
+    pub fn place_copies(&mut self, key: Key, factor: usize) {
+        let (primary, count) = (self.primary(key), self.nodes.len());
+        if factor < count && self.group(key).members.is_empty() {
+            let mut places: Vec<_> = (0..count).map(|step| (primary + step) % count).collect();
+            places[1..].sort_by_key(|place| !self.nodes[*place].votes());
+            places.truncate(factor);
+            self.group(key).members = places;
+        }
+    }
+
+    /// Whether the partition is on only some nodes, and most of those do not work.
+    fn lacks_members(&self, group: &Group) -> bool {
+        let up = group.members.iter().filter(|place| self.nodes[**place].votes()).count();
+        !group.members.is_empty() && up * 2 <= group.members.len()
+    }
+
+    /// The replica ids of the members, and of those in sync. Only a working primary reports the latter
+    /// (core/server/README.md, "Replication factor").
+    pub fn members(&mut self, key: Key) -> (Vec<u8>, Vec<u8>) {
+        let (primary, count) = (self.primary(key), self.nodes.len());
+        let chosen = &self.groups[&key].members;
+        let places = (0..count).filter(|place| chosen.is_empty() || chosen.contains(place));
+        let replica = |place: usize| ((place + count - 1) % count) as u8;
+
+        let in_sync =
+            places.clone().filter(|place| self.nodes[primary].votes() && self.nodes[*place].votes());
+        (places.map(replica).collect(), in_sync.map(replica).collect())
+    }
+
     fn set_view(&mut self, key: Key, view: u32) {
         let group = self.group(key);
         assert!(view >= group.view);
@@ -135,7 +173,8 @@ impl Cluster {
 
     /// Moves each partition on by at least `step` views, to a node that has not been replaced.
     pub fn move_all(&mut self, step: u32) {
-        let views: Vec<_> = self.groups.iter().map(|(key, group)| (*key, group.view)).collect();
+        let movable = self.groups.iter().filter(|(_, group)| !self.lacks_members(group));
+        let views: Vec<_> = movable.map(|(key, group)| (*key, group.view)).collect();
         for (key, view) in views {
             self.set_view(key, self.working_view(view + step));
         }
@@ -168,8 +207,7 @@ impl Cluster {
 
     /// Iggy's test `given_backup_when_mutation_is_submitted_should_refuse_by_role`.
     pub fn check_leader(&self, place: usize) -> Result<(), IggyError> {
-        self.check_quorum()?;
-        if place == self.leader { Ok(()) } else { Err(IggyError::NotPrimary) }
+        if place == self.leader || self.electing { self.check_quorum() } else { Err(IggyError::NotPrimary) }
     }
 
     /// core/shard, `PartitionStatus::check`: only a node that knows that it is a backup answers 89.
@@ -177,7 +215,7 @@ impl Cluster {
         self.check_quorum()?;
         let known = self.known_view(place, key);
         if self.primary(key) == place {
-            Ok(())
+            if self.lacks_members(&self.groups[&key]) { Err(IggyError::TransientNotAccepted) } else { Ok(()) }
         } else if self.place_of(known) == place {
             Err(IggyError::TransientNotAccepted)
         } else {

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use iggy_binary_protocol::WireIdentifier;
-use iggy_binary_protocol::responses::topics::PartitionResponse;
+use iggy_binary_protocol::responses::topics::{GetTopicResponse, PartitionResponse};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
@@ -12,8 +12,9 @@ use crate::cluster::Health;
 use crate::disk::DiskFault;
 use crate::frontier::Frontier;
 use crate::partition::{end_of, key_of};
+use crate::window::Replay;
 use crate::world::{Fault, World};
-use crate::{isolation, node, sessions, tls};
+use crate::{history, isolation, node, sessions, tls};
 
 struct Command(Value);
 
@@ -34,10 +35,13 @@ impl Command {
         self.number("node") as usize
     }
 
-    async fn partition(&self, world: &World) -> PartitionResponse {
+    async fn topic(&self, world: &World) -> GetTopicResponse {
         let name = |field| WireIdentifier::named(self.text(field)).expect("a name");
-        let mut topic = world.root.topic(&name("stream"), &name("topic")).await.expect("the topic exists");
-        topic.partitions.swap_remove(self.number("partition") as usize)
+        world.root.topic(&name("stream"), &name("topic")).await.expect("the topic exists")
+    }
+
+    async fn partition(&self, world: &World) -> PartitionResponse {
+        self.topic(world).await.partitions.swap_remove(self.number("partition") as usize)
     }
 
     fn fault(&self) -> Fault {
@@ -56,6 +60,10 @@ fn counters(world: &World) -> Value {
         "refusals": counters.refusals,
         "logins": counters.logins,
         "logouts": counters.logouts,
+        "ended": counters.ended,
+        "unretired": world.table.unretired.borrow().len(),
+        "stored_offsets": counters.stored_offsets,
+        "held_fetches": world.reads.replies_waiting.get(),
         "replays": counters.replays,
         "overlaps": counters.overlaps,
         "invalid": counters.invalid,
@@ -79,6 +87,44 @@ async fn set_health(world: &'static World, place: usize, health: Health, replace
     node.cuts += u64::from(health == Health::Stopped);
     (node.health, node.replaced) = (health, replaced);
     cluster.fail_over();
+}
+
+/// Changes the windows of the listed partitions, or of all that the topic has.
+async fn change_windows(world: &World, command: &Command) {
+    let found = command.topic(world).await;
+    let listed = command.0["partitions"].as_array();
+    let mut cluster = world.cluster.borrow_mut();
+    cluster.windowed.insert((found.topic.id, found.topic.created_at));
+
+    for partition in
+        found.partitions.iter().filter(|one| listed.is_none_or(|ids| ids.contains(&one.id.into())))
+    {
+        let group = cluster.group(key_of(partition));
+        match command.text("do") {
+            "expire" => group.window.first = end_of(partition),
+            "replay" => {
+                let end = group.gaps.stored(command.number("end"));
+                group.window.replay = Some(Replay {
+                    end,
+                    offset: command.0["offset"].as_u64(),
+                    is_counted: command.flag("is_counted"),
+                });
+            }
+            _ => group.window.replay = None,
+        }
+    }
+}
+
+/// The server has forgotten its sessions, and what the stand-in has added to its partitions.
+fn rewind(world: &World, ops: u64) {
+    sessions::end(world, |_| true);
+    world.table.unretired.take();
+    history::rewind(ops);
+
+    let mut cluster = world.cluster.borrow_mut();
+    cluster.groups.clear();
+    cluster.has_earlier_producers = true;
+    cluster.nodes.iter_mut().for_each(|node| node.cuts += 1);
 }
 
 fn change_cluster(world: &World, command: &Command) {
@@ -126,6 +172,12 @@ async fn execute(world: &'static World, command: &Command) -> Value {
             let fault = DiskFault { offsets, is_corrupt: command.flag("corrupt") };
             world.cluster.borrow_mut().group(key).disk_fault = Some(fault);
         }
+        "replay" | "end_replay" | "expire" => change_windows(world, command).await,
+        "stall" => {
+            let key = key_of(&command.partition(world).await);
+            world.cluster.borrow_mut().group(key).is_stalled = command.flag("on");
+        }
+        "rewind" => rewind(world, command.number("ops")),
         "fault" => {
             let fault = (command.fault(), command.number("count"));
             world.faults.borrow_mut().insert(command.text("kind").to_owned(), fault);
@@ -139,6 +191,9 @@ async fn execute(world: &'static World, command: &Command) -> Value {
         "hold_changes" => world.commits.changes_held.set(command.flag("on")),
         "hold_deletions" => world.deletions.held.set(command.flag("on")),
         "hold_reads" => world.reads.held.set(command.flag("on")),
+        "hold_fetches" => world.reads.replies_held.set(command.flag("on")),
+        "hold_retirement" => world.table.is_retirement_held.set(command.flag("on")),
+        "limit_sessions" => world.table.places.set(command.number("places") as usize),
         "age_reads" => world.reads.aged.update(|aged| aged + Duration::from_millis(command.number("ms"))),
         "step" => world.commits.steps.update(|steps| steps + 1),
         "lease" => world.lease.set(Duration::from_millis(command.number("ms"))),

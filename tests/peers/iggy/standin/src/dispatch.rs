@@ -13,9 +13,8 @@ use crate::decode::{self, Body};
 use crate::frame::{Failure, Frame, Outcome, Reply};
 use crate::node::Connection;
 use crate::sessions::{self, Session};
-use crate::upstream::METADATA_OP;
 use crate::world::{Fault, World};
-use crate::{fetch, isolation, metadata, polls, waits, writes};
+use crate::{fetch, history, isolation, metadata, polls, waits, writes};
 
 /// A valid request on a connection with a session.
 pub struct Call<'a> {
@@ -39,7 +38,7 @@ impl Call<'_> {
 
     pub fn reply(&self, body: Bytes) -> Outcome {
         let mut reply = Reply::to(self.header, body);
-        reply.header.commit = METADATA_OP.get();
+        reply.header.commit = history::newest();
         Ok(reply)
     }
 }
@@ -56,21 +55,27 @@ pub fn answer_early(call: &Call<'_>, status: u32) {
     call.lane.take().expect("a change that was not answered");
 }
 
-/// A late node refuses a request to a partition at once (dispatch/partition.rs). Other requests wait.
-fn check_frontier(call: &Call<'_>, body: &Body) -> Result<(), IggyError> {
-    let op = call.header.minimum_metadata_op;
-    let mut cluster = call.world.cluster.borrow_mut();
-    let frontier = cluster.frontier(call.connection.place);
-    if op > METADATA_OP.get() || (body.is_for_a_partition() && !frontier.admits(op)) {
-        return Err(IggyError::TransientNotAccepted);
+/// A node refuses a request to a partition at once if it lacks the operation (dispatch/partition.rs). Reads of
+/// metadata wait for it (dispatch/reads.rs, `read_needs_metadata_frontier`). Other requests ignore it.
+async fn check_frontier(call: &Call<'_>, code: u32, body: &Body) -> Result<(), IggyError> {
+    const EXEMPT: [u32; 4] =
+        [PING_CODE, DESCRIBE_OPTIONS_CODE, GET_CLUSTER_METADATA_CODE, CANCEL_DEFERRED_REQUEST_CODE];
+    let (op, place) = (call.header.minimum_metadata_op, call.connection.place);
+
+    if body.is_for_a_partition() {
+        if op > history::newest() || !call.world.cluster.borrow_mut().frontier(place).admits(op) {
+            return Err(IggyError::TransientNotAccepted);
+        }
+    } else if call.header.operation == Operation::NonReplicated && !EXEMPT.contains(&code) {
+        history::reach(op).await?;
     }
 
-    frontier.reach(op);
+    call.world.cluster.borrow_mut().frontier(place).reach(op);
     Ok(())
 }
 
 async fn with_session(call: &Call<'_>, code: u32, body: Body) -> Outcome {
-    check_frontier(call, &body)?;
+    check_frontier(call, code, &body).await?;
 
     match (body, code) {
         (Body::Send(target, producer), _) => writes::send(call, &target, producer).await,
@@ -125,13 +130,9 @@ async fn execute(world: &World, connection: &Connection, header: &RequestHeader,
         return Err(Failure::Status(status));
     }
 
-    if matches!(body, Body::Login(_) | Body::Bind(_)) {
-        world.cluster.borrow_mut().frontier(connection.place).reach(u64::MAX);
-    }
-
     let outcome = match (body, sessions::renew(connection)) {
         (Body::Login(secret), _) => sessions::log_in(world, connection, header, bytes, secret).await,
-        (Body::Bind(request), _) => sessions::bind(world, connection, header, &request),
+        (Body::Bind(request), _) => sessions::bind(world, connection, header, &request).await,
         (body, Some(session)) => {
             let call = Call { world, connection, session: &session, header, bytes, lane: RefCell::new(lane) };
             let outcome = with_session(&call, command.code, body).await;

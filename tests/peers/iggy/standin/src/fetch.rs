@@ -22,7 +22,8 @@ use crate::allot::{Amount, allot};
 use crate::cluster::Key;
 use crate::dispatch::Call;
 use crate::frame::{Failure, Outcome};
-use crate::partition::{end_of, fence};
+use crate::history;
+use crate::partition::fence;
 use crate::polls::{self, Polled};
 use crate::reads::{self, Reservation};
 use crate::waits::{READ_BYTES_MAX, Wait};
@@ -34,6 +35,8 @@ struct Target {
     start: u64,
     /// The offsets from `start` to the end, with those in gaps.
     available: u64,
+    /// The shown offset of the first message that has not expired.
+    first_kept: u64,
     section: Option<Outcome<Polled>>,
 }
 
@@ -95,23 +98,28 @@ impl Fetch<'_> {
             start = self.after_stored_offset(key).await?;
             let head = PollMessagesResponseHeader {
                 partition_id: key.1,
-                current_offset: self.call.gaps(key).shown(partition.current_offset),
+                current_offset: self
+                    .call
+                    .gaps(key)
+                    .shown(self.call.window(key).last(partition.current_offset)),
                 messages_count: 0,
-                context: partition.context,
+                context: PartitionContext { metadata_op: history::newest(), ..partition.context },
             };
             Ok(Some(Polled { head, batches: Bytes::new() }))
         };
         let section = section.await.transpose();
-        Target { key, max_bytes: wanted.max_bytes, start, available: 0, section }
+        Target { key, max_bytes: wanted.max_bytes, start, available: 0, first_kept: 0, section }
     }
 
     /// Sets `available`, and returns its sum. An error of one target ends the wait (`wait_for_ready`).
     fn measure(&self, topic: &GetTopicResponse, targets: &mut [&mut Target]) -> Result<u64, IggyError> {
         for target in targets.iter_mut() {
             self.call.check_primary(target.key)?;
-            let last = end_of(fence(topic, target.key)?).checked_sub(1);
-            let end = last.map_or(0, |last| self.call.gaps(target.key).shown(last) + 1);
-            target.available = end.saturating_sub(target.start);
+            let messages = self.call.window(target.key).messages(fence(topic, target.key)?);
+            let after =
+                |end: u64| end.checked_sub(1).map_or(0, |last| self.call.gaps(target.key).shown(last) + 1);
+            target.available = after(messages.end).saturating_sub(target.start);
+            target.first_kept = after(messages.start);
         }
         Ok(targets.iter().map(|target| target.available).sum())
     }
@@ -149,21 +157,22 @@ impl Fetch<'_> {
 
         let results =
             join_all(reads.iter().zip(reservations).map(|((target, amount), reservation)| async move {
-                reservation.finish(self.read_deadline).await?;
+                reservation.finish(target.key, self.read_deadline).await?;
                 self.read_one(target, *amount, false).await
             }))
             .await;
 
         // `read_allotted`: only the first message of the reply may exceed a limit, and then it comes alone.
+        // A later partition that begins with such a message gets no section.
         let (mut is_first, mut is_full) = (true, false);
         for ((target, amount), mut result) in reads.into_iter().zip(results) {
             if is_full {
                 break;
             }
-            if let Ok(polled) = &mut result {
+            if let Ok(polled) = &result {
                 match (polled.batches.len() as u64 > amount.bytes, is_first) {
                     (true, true) => is_full = true,
-                    (true, false) => polled.clear(),
+                    (true, false) => continue,
                     _ => {}
                 }
                 is_first &= polled.batches.is_empty();
@@ -195,7 +204,8 @@ impl Fetch<'_> {
                     header.messages_count = polled.head.messages_count;
                     header.context = polled.head.context;
                     header.context.owner_generation = wanted.owner_generation;
-                    header.next_offset = polled.last_offset().map_or(target.start, |last| last + 1);
+                    header.next_offset =
+                        polled.last_offset().map_or(target.start.max(target.first_kept), |last| last + 1);
                     header.records_len = polled.batches.len() as u32;
                     sections.push(FetchMessagesSection { header, records: &polled.batches });
                 }
@@ -214,7 +224,10 @@ impl Fetch<'_> {
 pub async fn fetch(call: &Call<'_>, request: &FetchMessagesRequest) -> Outcome {
     call.world.cluster.borrow().check_quorum()?;
     let keys = request.targets.iter().map(|target| (target.incarnation, target.partition_id)).collect();
-    let mut wait = Wait::begin(call, keys, request.wait_us)?;
+    let mut wait = Wait::begin(call, keys, request.wait_us);
+    if request.wait_us > 0 {
+        wait.check_place()?;
+    }
 
     let fetch = Fetch { call, request, read_deadline: reads::deadline(request.request_timeout_us) };
     let (allowed, topic) = tokio::join!(fetch.may_read(0), fetch.topic());
@@ -235,6 +248,14 @@ pub async fn fetch(call: &Call<'_>, request: &FetchMessagesRequest) -> Outcome {
         topic = fetch.topic().await?;
     };
 
+    if open.iter().any(|target| target.available > 0) {
+        wait.check_place()?;
+    }
     fetch.read(open, failed).await?;
+
+    let reads = &call.world.reads;
+    reads.replies_waiting.update(|count| count + 1);
+    call.world.until(|| !reads.replies_held.get()).await;
+    reads.replies_waiting.update(|count| count - 1);
     fetch.reply(&targets)
 }

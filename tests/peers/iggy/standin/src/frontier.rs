@@ -6,7 +6,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use iggy_binary_protocol::responses::streams::TopicHeader;
 
-use crate::upstream::METADATA_OP;
+use crate::history;
 
 /// The server's setting `commit_broadcast_interval`. Here it counts from the first refusal.
 const BROADCAST: Duration = Duration::from_millis(500);
@@ -21,7 +21,7 @@ pub struct Frontier {
 impl Frontier {
     pub fn new(late: bool) -> Self {
         let wall_us = UNIX_EPOCH.elapsed().expect("a time after 1970").as_micros();
-        Self { applied: late.then_some((METADATA_OP.get(), wall_us)), first_refusal: None }
+        Self { applied: late.then_some((history::newest(), wall_us)), first_refusal: None }
     }
 
     pub fn admits(&mut self, op: u64) -> bool {
@@ -35,7 +35,7 @@ impl Frontier {
     }
 
     pub fn op(&self) -> u64 {
-        self.applied.map_or(METADATA_OP.get(), |(applied, _)| applied)
+        self.applied.map_or(history::newest(), |(applied, _)| applied)
     }
 
     pub fn has(&self, topic: &TopicHeader) -> bool {

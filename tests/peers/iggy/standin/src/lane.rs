@@ -34,7 +34,7 @@ pub struct Lane {
     uncommitted: Option<(u64, Operation)>,
     /// The numbers inside the window.
     committed: BTreeSet<u64>,
-    /// The newest first.
+    /// Those with the highest numbers, the highest first.
     replies: VecDeque<(Operation, Reply)>,
 }
 
@@ -70,7 +70,9 @@ impl Lane {
         let (number, operation) = self.uncommitted.take().expect("an admitted write");
         let Ok(reply) = outcome else { return };
 
-        self.replies.push_front((operation, reply.clone()));
+        if self.committed.last().is_none_or(|highest| number > *highest) {
+            self.replies.push_front((operation, reply.clone()));
+        }
         self.replies.truncate(plane.replies_kept());
         self.committed.insert(number);
         while self.committed.first().is_some_and(|first| self.is_too_old(plane, *first)) {

@@ -17,6 +17,7 @@ mod fetch;
 mod frame;
 mod frontier;
 mod gaps;
+mod history;
 mod host;
 mod isolation;
 mod lane;
@@ -30,6 +31,7 @@ mod sessions;
 mod tls;
 mod upstream;
 mod waits;
+mod window;
 mod world;
 mod writes;
 

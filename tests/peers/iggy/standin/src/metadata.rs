@@ -20,7 +20,7 @@ use crate::deletions;
 use crate::dispatch::Call;
 use crate::frame::Outcome;
 use crate::lane::{self, Plane};
-use crate::partition::{end_of, key_of};
+use crate::partition::key_of;
 
 const FACTOR: &[u8] = b"replication_factor";
 const TOPIC_SIZE: &[u8] = b"max_topic_size";
@@ -39,9 +39,12 @@ fn with_factor(options: &WireOptions, factor: u32) -> WireOptions {
 }
 
 /// By default every node has a copy.
+fn factor_of(cluster: &Cluster, topic: &TopicHeader) -> u32 {
+    cluster.factors.get(&(topic.id, topic.created_at)).copied().unwrap_or(cluster.nodes.len() as u32)
+}
+
 fn show_factor(cluster: &Cluster, topic: &mut TopicHeader) {
-    let chosen = cluster.factors.get(&(topic.id, topic.created_at));
-    let factor = chosen.copied().unwrap_or(cluster.nodes.len() as u32);
+    let factor = factor_of(cluster, topic);
     topic.options = with_factor(&topic.options, factor);
     topic.derived_options = with_factor(&topic.derived_options, factor);
 }
@@ -49,18 +52,40 @@ fn show_factor(cluster: &Cluster, topic: &mut TopicHeader) {
 fn show_topic(call: &Call<'_>, mut found: GetTopicResponse) -> GetTopicResponse {
     let mut cluster = call.world.cluster.borrow_mut();
     show_factor(&cluster, &mut found.topic);
+    let factor = factor_of(&cluster, &found.topic) as usize;
 
     for partition in &mut found.partitions {
         let key = key_of(partition);
-        let end = end_of(partition).min(cluster.late_end(call.connection.place, key).unwrap_or(u64::MAX));
-        partition.messages_count = partition.messages_count.saturating_sub(end_of(partition) - end);
+        let messages = cluster.group(key).window.messages(partition);
+        let end = messages.end.min(cluster.late_end(call.connection.place, key).unwrap_or(u64::MAX));
+        let is_counted = cluster.group(key).window.replay.is_none_or(|replay| replay.is_counted);
+        let count = if is_counted { end.saturating_sub(messages.start) } else { 0 };
+        if count < partition.messages_count {
+            partition.size_bytes = partition.size_bytes * count / partition.messages_count;
+            partition.messages_count = count;
+        }
         partition.current_offset = end.checked_sub(1).map_or(0, |last| cluster.group(key).gaps.shown(last));
         partition.context.metadata_op = cluster.frontier(call.connection.place).op();
-        partition.members = (0..cluster.nodes.len() as u8).collect();
-        partition.in_sync_members = partition.members.clone();
+        cluster.place_copies(key, factor);
+        (partition.members, partition.in_sync_members) = cluster.members(key);
     }
     found.topic.messages_count = found.partitions.iter().map(|partition| partition.messages_count).sum();
+    found.topic.size_bytes = found.partitions.iter().map(|partition| partition.size_bytes).sum();
     found
+}
+
+/// For a list of topics. The request's body begins with their stream.
+async fn show_headers(call: &Call<'_>, topics: &mut [TopicHeader]) {
+    let (stream, _) = WireIdentifier::decode(&call.bytes).expect("a valid body");
+    for topic in topics {
+        let is_windowed = call.world.cluster.borrow().windowed.contains(&(topic.id, topic.created_at));
+        if is_windowed
+            && let Ok(found) = call.world.root.topic(&stream, &WireIdentifier::numeric(topic.id)).await
+        {
+            *topic = show_topic(call, found).topic;
+        }
+        show_factor(&call.world.cluster.borrow(), topic);
+    }
 }
 
 pub async fn topic(call: &Call<'_>) -> Outcome {
@@ -78,15 +103,12 @@ pub async fn topic(call: &Call<'_>) -> Outcome {
 pub async fn topics(call: &Call<'_>) -> Outcome {
     let mut reply = call.forward().await?;
     let mut found: GetTopicsResponse = reply.decode();
+    show_headers(call, &mut found.topics).await;
 
     let mut cluster = call.world.cluster.borrow_mut();
     let frontier = cluster.frontier(call.connection.place);
     found.topics.retain(|topic| frontier.has(topic));
     reply.header.commit = reply.header.commit.min(frontier.op());
-
-    for topic in &mut found.topics {
-        show_factor(&cluster, topic);
-    }
     reply.body = found.to_bytes();
     Ok(reply)
 }
@@ -98,9 +120,7 @@ pub async fn stream(call: &Call<'_>) -> Outcome {
     }
 
     let mut found: GetStreamResponse = reply.decode();
-    for topic in &mut found.topics {
-        show_factor(&call.world.cluster.borrow(), topic);
-    }
+    show_headers(call, &mut found.topics).await;
     reply.body = found.to_bytes();
     Ok(reply)
 }

@@ -9,6 +9,7 @@ use crate::cluster::Key;
 use crate::dispatch::Call;
 use crate::frame::Outcome;
 use crate::gaps::Gaps;
+use crate::window::Window;
 
 pub fn key_of(partition: &PartitionResponse) -> Key {
     (partition.context.incarnation, partition.id)
@@ -44,6 +45,14 @@ impl Call<'_> {
         self.world.cluster.borrow_mut().group(key).gaps.clone()
     }
 
+    pub fn window(&self, key: Key) -> Window {
+        self.world.cluster.borrow_mut().group(key).window
+    }
+
+    pub fn is_stalled(&self, key: Key) -> bool {
+        self.world.cluster.borrow_mut().group(key).is_stalled
+    }
+
     /// Succeeds at the primary. There the listener checks names and incarnation when it gets the request.
     pub async fn enter(
         &self,
@@ -59,6 +68,20 @@ impl Call<'_> {
             fence(&self.world.root.topic(stream, topic).await?, key)?;
         }
         Ok(role.map(|()| key)?)
+    }
+
+    /// The same for a write, which a partition refuses during its replay.
+    pub async fn enter_to_write(
+        &self,
+        stream: &WireIdentifier,
+        topic: &WireIdentifier,
+        partition: Option<u32>,
+    ) -> Outcome<Key> {
+        let key = self.enter(stream, topic, partition).await?;
+        if self.window(key).replay.is_some() {
+            return Err(IggyError::TransientNotAccepted.into());
+        }
+        Ok(key)
     }
 
     /// Waits for earlier requests of the connection about the same stored offset.

@@ -16,6 +16,7 @@ use iggy_binary_protocol::{KIND_EXTERNAL_GROUP, RequestHeader, WireEncode, WireP
 use crate::cluster::{Group, Key};
 use crate::dispatch::Call;
 use crate::frame::{Outcome, Reply};
+use crate::history;
 use crate::partition::fence;
 use crate::waits::{READ_BYTES_MAX, Wait};
 
@@ -28,7 +29,8 @@ pub struct Polled {
 impl Polled {
     fn new(reply: &Reply, group: &Group) -> Self {
         let mut head: PollMessagesResponseHeader = reply.decode();
-        head.current_offset = group.gaps.shown(head.current_offset);
+        head.current_offset = group.gaps.shown(group.window.last(head.current_offset));
+        head.context.metadata_op = history::newest();
         let batches = group.gaps.shown_batches(reply.body.slice(POLL_RESPONSE_HEADER_SIZE..));
         Self { head, batches: group.producers.shown_batches(batches) }
     }
@@ -52,7 +54,7 @@ impl Polled {
 }
 
 /// Reads without a wait. A first message that is larger than `max_bytes` comes alone.
-async fn read_stored(
+async fn read_listener(
     call: &Call<'_>,
     key: Key,
     mut poll: PollMessagesRequest,
@@ -76,6 +78,36 @@ async fn read_stored(
         polled.clear();
     }
     Ok(polled)
+}
+
+/// The same inside the partition's window.
+async fn read_stored(
+    call: &Call<'_>,
+    key: Key,
+    mut poll: PollMessagesRequest,
+    max_bytes: u32,
+) -> Outcome<Polled> {
+    let (window, gaps) = (call.window(key), call.gaps(key));
+    if window.first == 0 && window.replay.is_none() {
+        return read_listener(call, key, poll, max_bytes).await;
+    }
+
+    let look = PollMessagesRequest { auto_commit: false, ..poll.clone() };
+    let mut polled = read_listener(call, key, look, max_bytes).await?;
+    let first = polled.offsets().next().map(|first| gaps.stored(first));
+    let Some(mut first) = first else { return Ok(polled) };
+    if poll.strategy.kind == WirePollingStrategy::last().kind {
+        first = first.min(window.end().saturating_sub(poll.count.into()));
+    }
+
+    first = first.max(window.first);
+    poll.count = window.end().saturating_sub(first).min(poll.count.into()) as u32;
+    if poll.count == 0 {
+        polled.clear();
+        return Ok(polled);
+    }
+    poll.strategy = WirePollingStrategy::offset(gaps.shown(first));
+    read_listener(call, key, poll, max_bytes).await
 }
 
 /// The same, up to a fault of the disk. If that hits the first message, the page is empty and has an error
@@ -115,8 +147,11 @@ pub async fn read(call: &Call<'_>, key: Key, poll: PollMessagesRequest, max_byte
 
 pub async fn poll(call: &Call<'_>, request: PollMessagesRequest) -> Outcome {
     let key = call.enter(&request.stream_id, &request.topic_id, request.partition_id).await?;
+    call.world.until(|| !call.is_stalled(key)).await;
     if request.count == 0 {
-        return call.forward().await;
+        let reply = call.forward().await?;
+        let polled = Polled::new(&reply, call.world.cluster.borrow_mut().group(key));
+        return call.reply(polled.to_bytes());
     }
     call.reply(read_disk(call, key, request, u32::MAX).await?.0.to_bytes())
 }
@@ -125,9 +160,11 @@ pub async fn deferred_poll(call: &Call<'_>, request: DeferredPollMessagesRequest
     let poll = request.poll;
     let key = call.enter(&poll.stream_id, &poll.topic_id, poll.partition_id).await?;
     let max_bytes = request.max_bytes.min(READ_BYTES_MAX);
-    let mut wait = Wait::begin(call, vec![key], request.wait_us)?;
+    let mut wait = Wait::begin(call, vec![key], request.wait_us);
+    wait.check_place()?;
 
     loop {
+        call.world.until(|| !call.is_stalled(key)).await;
         let look = PollMessagesRequest { auto_commit: false, ..poll.clone() };
         let mut polled = read(call, key, look, max_bytes).await?;
         let is_full = polled.last_offset().is_some_and(|last| last < polled.head.current_offset);
@@ -156,9 +193,13 @@ pub async fn get_offset(call: &Call<'_>, request: &GetConsumerOffsetRequest) -> 
     }
 
     let mut found: ConsumerOffsetResponse = reply.decode();
-    found.current_offset = call.gaps(key).shown(found.current_offset);
+    found.current_offset = call.gaps(key).shown(call.window(key).last(found.current_offset));
     if request.consumer.kind != KIND_EXTERNAL_GROUP {
         found.stored_offset = call.gaps(key).shown(found.stored_offset);
+    }
+    if let Some(replay) = call.window(key).replay {
+        let Some(offset) = replay.offset else { return call.reply(Bytes::new()) };
+        found.stored_offset = offset;
     }
     call.reply(found.to_bytes())
 }

@@ -10,6 +10,7 @@ use iggy::prelude::IggyError;
 use iggy_binary_protocol::requests::messages::FETCH_REPLY_MARGIN_US;
 use tokio::time::{Instant, timeout_at};
 
+use crate::cluster::Key;
 use crate::dispatch::Call;
 use crate::waits::SESSION_MAX;
 
@@ -21,6 +22,9 @@ pub struct Reads {
     /// The sum of the times that control commands have added to the age of held reads.
     pub aged: Cell<Duration>,
     pub running: Cell<usize>,
+    /// While this is set, a fetch that has read its partitions is not answered.
+    pub replies_held: Cell<bool>,
+    pub replies_waiting: Cell<usize>,
 }
 
 /// The running reads of one session at one node.
@@ -56,12 +60,12 @@ impl<'a> Reservation<'a> {
         Some(Self { call, bytes })
     }
 
-    /// Waits while reads are held, at most until the deadline.
-    pub async fn finish(self, deadline: Instant) -> Result<(), IggyError> {
+    /// Waits while reads are held or the partition is stalled, at most until the deadline.
+    pub async fn finish(self, key: Key, deadline: Instant) -> Result<(), IggyError> {
         let world = self.call.world;
         let aged_before = world.reads.aged.get();
 
-        while world.reads.held.get() {
+        while world.reads.held.get() || self.call.is_stalled(key) {
             let _ = timeout_at(deadline, world.changed.notified()).await;
             if Instant::now() + (world.reads.aged.get() - aged_before) >= deadline {
                 return Err(IggyError::ShardCommunicationError);

@@ -26,14 +26,10 @@ use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio::task::spawn_local;
 
 use crate::frame::{Failure, Frame, Outcome, Reply};
-
-thread_local! {
-    /// The newest metadata operation that any reply of the listener has named.
-    pub static METADATA_OP: Cell<u64> = const { Cell::new(0) };
-}
+use crate::history;
 
 pub struct Link {
-    pub session: u64,
+    session: u64,
     pub lost: Cell<bool>,
     client: u128,
     last_number: Cell<u64>,
@@ -47,8 +43,11 @@ async fn next_reply(socket: &mut OwnedReadHalf) -> Outcome {
         return Err(Failure::Eviction(Box::new(pod_read_unaligned(&frame.head))));
     }
 
-    let header: ReplyHeader = pod_read_unaligned(&frame.head);
-    METADATA_OP.set(METADATA_OP.get().max(header.commit));
+    let mut header: ReplyHeader = pod_read_unaligned(&frame.head);
+    history::follow(header.commit);
+    for op in [&mut header.op, &mut header.commit].into_iter().filter(|op| **op != 0) {
+        *op = history::newest();
+    }
     Ok(Reply { header, body: frame.body })
 }
 
@@ -93,6 +92,12 @@ impl Link {
             }
         });
         Ok((link, reply))
+    }
+
+    pub async fn open_as_new_client(address: &str, body: Bytes) -> Outcome<(Rc<Self>, Reply)> {
+        let client = u128::from(RandomState::new().hash_one(0)) | 1;
+        let header = RequestHeader::for_request(LOGIN_REGISTER_CODE, client, 0, 0, &[]).expect("a header");
+        Self::open(address, &header, body).await
     }
 
     /// Passes a client's request on. The reply has the client's number.
@@ -151,9 +156,7 @@ impl Root {
             return Ok(link.clone());
         }
 
-        let client = u128::from(RandomState::new().hash_one(0)) | 1;
-        let header = RequestHeader::for_request(LOGIN_REGISTER_CODE, client, 0, 0, &[]).expect("a header");
-        Ok(link.insert(Link::open(&self.address, &header, self.login.clone()).await?.0).clone())
+        Ok(link.insert(Link::open_as_new_client(&self.address, self.login.clone()).await?.0).clone())
     }
 
     pub async fn topic(&self, stream: &WireIdentifier, topic: &WireIdentifier) -> Outcome<GetTopicResponse> {

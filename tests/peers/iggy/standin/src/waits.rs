@@ -23,25 +23,27 @@ pub struct Wait<'a> {
     keys: Vec<Key>,
     commits: u64,
     deadline: Instant,
+    has_place: bool,
 }
 
 impl<'a> Wait<'a> {
-    pub fn begin(call: &'a Call<'a>, keys: Vec<Key>, wait_us: u64) -> Outcome<Self> {
+    pub fn begin(call: &'a Call<'a>, keys: Vec<Key>, wait_us: u64) -> Self {
         let place = call.connection.place;
         call.connection.deferred.borrow_mut().insert(call.header.request);
         call.world.cluster.borrow_mut().nodes[place].deferred += 1;
         *call.session.deferred.borrow_mut().entry(place).or_default() += 1;
 
         let deadline = Instant::now() + Duration::from_micros(wait_us.min(WAIT_US_MAX));
-        let mut wait = Self { call, keys, commits: 0, deadline };
+        let has_place = call.session.deferred.borrow()[&place] <= SESSION_MAX
+            && call.world.cluster.borrow().nodes[place].deferred <= NODE_MAX;
+        let mut wait = Self { call, keys, commits: 0, deadline, has_place };
         wait.has_new_commits();
+        wait
+    }
 
-        if call.session.deferred.borrow()[&place] > SESSION_MAX
-            || call.world.cluster.borrow().nodes[place].deferred > NODE_MAX
-        {
-            return Err(IggyError::DeferredPollCapacityExceeded.into());
-        }
-        Ok(wait)
+    /// A request needs a place to wait, and also to read.
+    pub fn check_place(&self) -> Result<(), IggyError> {
+        if self.has_place { Ok(()) } else { Err(IggyError::DeferredPollCapacityExceeded) }
     }
 
     pub fn is_over(&self) -> bool {

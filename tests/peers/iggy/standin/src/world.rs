@@ -13,7 +13,7 @@ use crate::commits::Commits;
 use crate::deletions::Deletions;
 use crate::host::Host;
 use crate::reads::Reads;
-use crate::sessions::{LEASE, Session};
+use crate::sessions::{LEASE, Session, Table};
 use crate::upstream::Root;
 
 const INVALID_KEPT: usize = 100;
@@ -25,6 +25,8 @@ pub struct Counters {
     pub refusals: BTreeMap<u32, u64>,
     pub logins: u64,
     pub logouts: u64,
+    pub ended: u64,
+    pub stored_offsets: u64,
     pub replays: u64,
     pub overlaps: u64,
     pub uncommitted: u64,
@@ -49,6 +51,7 @@ pub struct World {
     pub cluster: RefCell<Cluster>,
     /// By client id. `None`: the login is running.
     pub sessions: RefCell<HashMap<u128, Option<Rc<Session>>>>,
+    pub table: Table,
     pub lease: Cell<Duration>,
     pub tls: RefCell<Option<TlsAcceptor>>,
     pub counters: RefCell<Counters>,
@@ -67,6 +70,7 @@ impl World {
             reads: Reads::default(),
             cluster: RefCell::new(Cluster::new(ports)),
             sessions: RefCell::default(),
+            table: Table::default(),
             lease: Cell::new(LEASE),
             tls: RefCell::default(),
             counters: RefCell::default(),

@@ -4,18 +4,20 @@ use bytes::Bytes;
 use iggy::prelude::IggyError;
 use iggy_binary_protocol::batch::{BatchHeader, BatchProducer};
 use iggy_binary_protocol::codec::read_u32_le;
+use iggy_binary_protocol::codes::GET_CONSUMER_OFFSET_CODE;
 use iggy_binary_protocol::requests::consumer_offsets::{
     DeleteConsumerOffsetRequest, StoreConsumerOffsetRequest,
 };
 use iggy_binary_protocol::requests::messages::SendMessagesHeader;
 use iggy_binary_protocol::responses::messages::SendMessagesResponse;
-use iggy_binary_protocol::{KIND_EXTERNAL_GROUP, WireEncode, WirePartitioning};
+use iggy_binary_protocol::{KIND_CONSUMER, KIND_EXTERNAL_GROUP, WireEncode, WirePartitioning};
 
 use crate::batches::with_headers;
 use crate::cluster::Key;
 use crate::dispatch::Call;
 use crate::frame::Outcome;
 use crate::lane::{self, Plane};
+use crate::partition::fence;
 use crate::producers::Admission;
 
 /// The reply names a place in the partition's log (`ReplyHeader::from_prepare`). It is made higher than the
@@ -73,24 +75,43 @@ pub async fn send(call: &Call<'_>, target: &SendMessagesHeader, producer: Option
         return Err(IggyError::InvalidCommand.into());
     };
 
-    let key = call.enter(&target.stream_id, &target.topic_id, Some(partition)).await?;
+    let key = call.enter_to_write(&target.stream_id, &target.topic_id, Some(partition)).await?;
     let admit = || Ok(append(call, key, producer.map(|stamp| admit(call, key, stamp)).transpose()?));
     lane::commit_admitted(call, Plane::Partition(key), admit).await
 }
 
 pub async fn store_offset(call: &Call<'_>, mut request: StoreConsumerOffsetRequest) -> Outcome {
     let _turn = call.offset_turn(&request.consumer).await;
-    let key = call.enter(&request.stream_id, &request.topic_id, request.partition_id).await?;
+    let key = call.enter_to_write(&request.stream_id, &request.topic_id, request.partition_id).await?;
 
     // The offset of an external group is only a number for the server.
     if request.consumer.kind != KIND_EXTERNAL_GROUP {
         request.offset = call.gaps(key).stored(request.offset);
     }
-    lane::commit(call, Plane::Partition(key), write(call, key, request.to_bytes())).await
+    let store = async {
+        let reply = write(call, key, request.to_bytes()).await?;
+        call.world.counters.borrow_mut().stored_offsets += u64::from(reply.succeeded());
+        Ok(reply)
+    };
+    lane::commit(call, Plane::Partition(key), store).await
 }
 
 pub async fn delete_offset(call: &Call<'_>, request: &DeleteConsumerOffsetRequest) -> Outcome {
     let _turn = call.offset_turn(&request.consumer).await;
-    let key = call.enter(&request.stream_id, &request.topic_id, request.partition_id).await?;
-    lane::commit(call, Plane::Partition(key), write(call, key, call.bytes.clone())).await
+    let key = call.enter_to_write(&request.stream_id, &request.topic_id, request.partition_id).await?;
+
+    // A missing offset is refused before anything is committed. The body of a read lacks only the last byte.
+    let place = call.bytes.slice(..call.bytes.len() - 1);
+    let is_missing = request.consumer.kind == KIND_CONSUMER
+        && call.session.link.ask(GET_CONSUMER_OFFSET_CODE, place).await?.body.is_empty();
+    if is_missing {
+        fence(&call.world.root.topic(&request.stream_id, &request.topic_id).await?, key)?;
+    }
+    let admit = || {
+        if is_missing {
+            return Err(IggyError::ConsumerOffsetNotFound(0));
+        }
+        Ok(write(call, key, call.bytes.clone()))
+    };
+    lane::commit_admitted(call, Plane::Partition(key), admit).await
 }

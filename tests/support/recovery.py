@@ -5,7 +5,7 @@ import math
 import time
 from collections.abc import Sequence
 
-from tests.support.ledger import AT_LEAST_ONCE, GAP, MOVED, REREAD, RESET, Ledger
+from tests.support.ledger import Ledger
 
 STEPS = ("write", "read", "commit")
 PAUSE_SECONDS = 3  # a longer time between two events of a partition is a pause
@@ -20,10 +20,10 @@ def resumed(times: Sequence[float], since: float, now: float) -> float:
 
 
 class TimedLedger(Ledger):
-    """For one producer and one group. It tolerates what protocol 0.11 cannot prevent."""
+    """For one producer and one group."""
 
-    def __init__(self, partitions: int) -> None:
-        super().__init__(*AT_LEAST_ONCE, GAP, MOVED, REREAD, RESET)
+    def __init__(self, partitions: int, *tolerated: str) -> None:
+        super().__init__(*tolerated)
         self.times: dict[str, list[list[float]]] = {step: [[] for _ in range(partitions)] for step in STEPS}
 
     def acknowledge(self, place: int, offset: int, record: object) -> None:
@@ -41,6 +41,11 @@ class TimedLedger(Ledger):
     def seconds(self, step: str, since: float) -> float:
         """resumed() of the slowest partition."""
         return max(resumed(times, since, time.monotonic()) for times in self.times[step])
+
+    def longest_pause(self, step: str, since: float) -> float:
+        """The longest time without this step in any partition, between `since` and now."""
+        series = ([since, *(one for one in times if one > since), time.monotonic()] for times in self.times[step])
+        return max(end - begin for moments in series for begin, end in itertools.pairwise(moments))
 
     def standing(self, since: float) -> set[int]:
         """The partitions in which a step has not succeeded since then."""
