@@ -67,6 +67,17 @@ def wait_for_refusal(gateway, group):
     wait_until(is_refused, "the holder's answer", seconds=120)
 
 
+def wait_for_refusal_line(gateway, group):
+    """A gateway names one refused group in a second."""
+
+    def lines():
+        assert try_join(gateway, group) == NOT_AVAILABLE
+        return [line for line in gateway.lines(REFUSED) if group in line]
+
+    (line,) = wait_until(lines, f"a line that names {group}")
+    return line
+
+
 def join(gateway, group, protocol="classic"):
     with connect(gateway) as conn:
         if protocol == "classic":
@@ -101,7 +112,7 @@ def test_another_gateway_refuses_a_group_until_it_is_empty(pair, protocol):
     member, bystander = join(first, group, protocol), join(second, other, protocol)
 
     assert [try_join(second, group, each) for each in ("classic", "consumer") * 2] == [NOT_AVAILABLE] * 4
-    (line,) = (line for line in second.lines(REFUSED) if group in line)
+    line = wait_for_refusal_line(second, group)
     assert "IGGY_KAFKA_CLUSTER=on" in line
     assert first.bootstrap in line
     assert line.split()[1] == "error"  # which fires the alert IggyKafkaLogsErrors
@@ -110,6 +121,17 @@ def test_another_gateway_refuses_a_group_until_it_is_empty(pair, protocol):
     leave(first, member)
     wait_until(lambda: try_join(second, group) == 0, "a join at the second gateway")
     assert try_join(first, group) == NOT_AVAILABLE
+
+
+def test_groups_that_are_refused_at_once_are_each_named_once(pair):
+    first, second = pair
+    groups = [rnd("g") for _ in range(3)]
+    for group in groups:
+        join(first, group)
+
+    with ThreadPoolExecutor(len(groups)) as pool:
+        lines = list(pool.map(lambda group: wait_for_refusal_line(second, group), groups))
+    assert [wait_for_refusal_line(second, group) for group in groups] == lines
 
 
 def test_another_gateway_changes_no_offset_of_a_group_with_members(pair):

@@ -53,7 +53,8 @@ struct lock_entry {
     /* While another gateway has the lock. */
     uint64_t asked_version; /* LOCK_VERSION_NONE: the holder is not being asked */
     int64_t silent_scans;
-    int64_t answered_until_ms, logged_until_ms;
+    int64_t answered_until_ms, refused_until_ms;
+    bool is_refusal_logged;
 };
 
 struct lock_append {
@@ -76,6 +77,7 @@ struct lock_log {
     struct sorted entries; /* struct lock_entry *, by key; owned */
     struct link active;
     int64_t locks_count; /* that were taken since the start */
+    struct log_limit refusal_lines;
 
     struct call_pause tick;
     bool is_ticking, has_left, has_logged_garbage;
@@ -173,6 +175,7 @@ static bool entry_needs_lock(const struct lock_entry *e) {
 static void entry_end_call(struct lock_entry *e, struct group_lock_call *call, enum lock_result result) {
     list_remove(&call->link);
     e->is_served |= call->takes && result == LOCK_ALLOWED;
+    e->is_refusal_logged &= !e->is_served;
     call->done(call, result);
 }
 
@@ -192,7 +195,7 @@ static void entries_tidy(struct lock_log *log) {
     for (size_t i = 0; i < log->entries.count; i++) {
         struct lock_entry *e = log->entries.rows[i];
         e->is_served = e->is_served && log->events->has_members(log->events, e->group);
-        if (e->is_served || link_in_list(&e->active) || locks_now_ms(log) < e->logged_until_ms)
+        if (e->is_served || link_in_list(&e->active) || locks_now_ms(log) < e->refused_until_ms)
             log->entries.rows[kept++] = e;
         else
             entry_free(e);
@@ -314,16 +317,19 @@ static void plan_sweep(struct lock_log *log) {
     }
 }
 
+/* If the line is suppressed, a later refusal names the group. */
 static void plan_refusal(struct lock_log *log, struct lock_entry *e, const struct lock_row *row) {
-    const int64_t now_ms = locks_now_ms(log);
     if (e->name) { /* also if its call has given up: the next one finds the answer */
-        if (now_ms >= e->logged_until_ms)
-            log_line_limited(LOG_ERROR, "iggy",
-                             "a group is refused, because it has members at another gateway",
-                             LSTR("group", e->group), LNAME("gateway", row->holder.address),
-                             LTEXT("remedy", "use one gateway for all clients of the group, or set "
-                                             "IGGY_KAFKA_CLUSTER=on at all gateways"));
-        e->logged_until_ms = now_ms + REFUSAL_KEEP_MS;
+        int64_t suppressed = 0;
+        if (!e->is_refusal_logged && log_limit_pass(&log->refusal_lines, LOG_LIMIT_MS, &suppressed)) {
+            e->is_refusal_logged = true;
+            log_line(LOG_ERROR, "iggy", "a group is refused, because it has members at another gateway",
+                     LSTR("group", e->group), LNAME("gateway", row->holder.address),
+                     LTEXT("remedy", "use one gateway for all clients of the group, or set "
+                                     "IGGY_KAFKA_CLUSTER=on at all gateways"),
+                     LINT("suppressed", suppressed));
+        }
+        e->refused_until_ms = locks_now_ms(log) + REFUSAL_KEEP_MS;
     }
     entry_settle(e, LOCK_ELSEWHERE);
 }
