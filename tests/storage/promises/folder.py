@@ -27,6 +27,7 @@ from tests.support.wait import wait_until
 from tests.support.wire import Connection, consumer, ident, name, short_text, tlv, to_partition
 
 SAMPLES = Path(__file__).parent / "folders"
+BACKUPS = Path(__file__).parent / "backups"  # of the samples with the same names
 ENDS = ("killed", "stopped")  # a sample has one folder for each way in which its server ended
 SECONDS = 60
 

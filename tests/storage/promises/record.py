@@ -1,5 +1,7 @@
 """tests/python record.py folder|backup|release NAME PROGRAM: keeps what PROGRAM stores, or accepts and serves (README.md).
 
+tests/python record.py restorable NAME PROGRAM: keeps the backup that PROGRAM makes of the sample NAME.
+
 tests/python record.py containers NAME PROGRAM: the same for compose.yaml and the chart of the checkout that has built PROGRAM.
 """
 
@@ -11,6 +13,7 @@ from pathlib import Path
 
 from tests.operations.packages.test_chart import FORMS
 from tests.storage.promises import containers, folder, surface
+from tests.storage.promises.test_promises import unpacked
 from tests.support.authority import Authority
 from tests.support.network import Network
 
@@ -39,6 +42,12 @@ def record_backup(name, program, scratch):
     keep_sample(name, program, folder.back_up(scratch, program), token)
 
 
+def record_restorable(name, program, scratch):
+    copies = folder.back_up(unpacked(name, scratch), program)
+    with tarfile.open(folder.BACKUPS / f"{name}.tar.xz", "w:xz") as archive:
+        archive.add(copies / "killed", "backup", filter=without_owner)
+
+
 def record_release(name, program, scratch):
     accepted = surface.Settings(program, scratch).accepted()
     served = surface.folded(surface.facts(program, scratch))
@@ -58,7 +67,8 @@ def record_containers(name, program, scratch):
 
 
 if __name__ == "__main__":
-    kinds = {"folder": record_folder, "backup": record_backup, "release": record_release, "containers": record_containers}
+    kinds = {"folder": record_folder, "backup": record_backup, "restorable": record_restorable}
+    kinds |= {"release": record_release, "containers": record_containers}
     if len(sys.argv) != 4 or sys.argv[1] not in kinds:
         sys.exit(__doc__)
     with tempfile.TemporaryDirectory() as temporary:
