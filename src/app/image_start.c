@@ -7,8 +7,7 @@
 #include "store/store_image.h"
 
 char **image_start_init(struct image_start *s, char **argv) {
-    static const char *const options[] = {[ENTRY_PATH] = "--image=directory",
-                                          [ENTRY_NAME] = "--image=name",
+    static const char *const options[] = {[ENTRY_NAME] = "--image=name",
                                           [ENTRY_DEFAULT] = "--image=default",
                                           [ENTRY_CONFLUENT] = "--image=confluent",
                                           [ENTRY_RUN] = "--image=run"};
@@ -16,7 +15,7 @@ char **image_start_init(struct image_start *s, char **argv) {
     s->is_in_image = access(IMAGE_RUN, F_OK) == 0;
 
     while (argv[1]) {
-        size_t entry = 0;
+        size_t entry = ENTRY_NAME;
         while (entry < COUNT_OF(options) && strcmp(argv[1], options[entry]) != 0)
             entry++;
         if (entry == COUNT_OF(options))
@@ -24,7 +23,6 @@ char **image_start_init(struct image_start *s, char **argv) {
 
         s->is_in_image = true;
         s->call.entry = (enum image_entry)entry;
-        s->asks_directory = entry == ENTRY_PATH;
         argv[1] = argv[0];
         argv++;
     }

@@ -7,7 +7,6 @@
 /* Zeroed at first. It lives as long as the process, whose environment points into it. */
 struct image_start {
     bool is_in_image;
-    bool asks_directory; /* --image=directory */
     struct image_call call;
     struct image_plan plan;
 };

@@ -72,12 +72,6 @@ static int run(struct config *config, struct config_report *report) {
     return server_run(config, image.plan.translates ? image_start_announce : NULL);
 }
 
-static int print_restore_directory(struct config_report *report) {
-    const char *path;
-    const enum status st = image_restore_directory(&image.call, &image.plan, &path, report);
-    return st ? refuse(st, report) : puts(path) < 0;
-}
-
 int main(int argc, char **argv) {
     static struct config_report report;
     static struct config config;
@@ -88,8 +82,6 @@ int main(int argc, char **argv) {
     crash_setup();
     authorities_find();
     argv = image_start_init(&image, argc > 0 ? argv : none);
-    if (image.asks_directory)
-        return print_restore_directory(&report);
     if (!commands_parse(argv, &call, &code))
         return code;
     if (call.command && call.command->run_words) {

@@ -75,11 +75,9 @@ struct gateways {
 
     /*
      * Their leader epoch (D4-11). Even: all gateways show the same list with it. Odd: this gateway is cut off,
-     * and has given up its partitions. Without has_epochs it is 0 or -1, because a gateway of an older
-     * release is live.
+     * and has given up its partitions.
      */
     int32_t epoch;
-    bool has_epochs;
 
     /*
      * A gateway that is cut off cannot know which of the others still serve. So it moves each leader and
@@ -87,8 +85,7 @@ struct gateways {
      */
     int32_t rotation;
     bool is_cut_off;
-    int32_t standby_count;      /* other gateways that run but lead nothing; they follow in `all` */
-    bool has_one_without_joins; /* its release cannot find the retry of a joined batch (G-49) */
+    int32_t standby_count; /* other gateways that run but lead nothing; they follow in `all` */
 };
 
 /* ---- calls ---- */

@@ -1,7 +1,5 @@
 #include "cluster/agreement.h"
 
-#define OLDER_RETURN_MS 60000
-
 void agreement_init(struct view_agreement *a) {
     *a = (struct view_agreement){.read = VIEW_NONE, .used = VIEW_NONE};
 }
@@ -26,16 +24,6 @@ void agreement_note(struct view_agreement *a, struct cluster_roster *roster, con
     }
 }
 
-/* A silent gateway of an older release may only be paused. After its return it would refuse a risen epoch. */
-static bool older_may_return(const struct cluster_roster *roster) {
-    for (const struct roster_row *row = roster->rows; row < roster->rows + roster->rows_count; row++)
-        if (row->memory && !row->has_views && !row->has_left &&
-            roster_find(roster, row->gateway.node_id) == row &&
-            roster->context->now_ms - row->read_ms < OLDER_RETURN_MS)
-            return true;
-    return false;
-}
-
 /*
  * Gateways notice a silence at slightly different times. So a gateway that a view has left out returns only
  * with a later HELLO.
@@ -55,10 +43,7 @@ bool agreement_next(const struct view_agreement *a, const struct cluster_roster 
             continue;
 
         next.node_ids[next.count++] = node_id;
-        next.has_older |= !is_self && !live[i]->has_views;
     }
-
-    next.has_older |= a->read.has_older && older_may_return(roster);
 
     struct cluster_view same = next;
     same.has_risen = a->read.has_risen;

@@ -327,11 +327,8 @@ bool cluster_is_standby(const struct cluster_state *c) {
     return c->presence.is_standby;
 }
 
-struct cluster_epoch cluster_epoch(const struct cluster_state *c) {
-    const struct cluster_view *view = &c->presence.agreement.used;
-    if (view->has_older)
-        return (struct cluster_epoch){view->has_risen ? -1 : 0, false};
-    return (struct cluster_epoch){view->epoch, true};
+int32_t cluster_epoch(const struct cluster_state *c) {
+    return c->presence.agreement.used.epoch;
 }
 
 bool cluster_is_changing(const struct cluster_state *c) {

@@ -206,14 +206,11 @@ bool cluster_is_standby(const struct cluster_state *c);
 /* The other gateways that stand by outside that view, as cluster_gateways; perhaps none. */
 int32_t cluster_standbys(const struct cluster_state *c, struct cluster_gateway out[CLUSTER_GATEWAYS_MAX]);
 
-/* The leader epoch of the view, from CLUSTER_SERVING on. */
-struct cluster_epoch {
-    int32_t number; /* even, and higher with each view; the same number always has the same gateways */
-
-    /* False: a gateway of a release without epochs is live. Then the number is 0, or -1 if it had risen. */
-    bool is_agreed;
-};
-struct cluster_epoch cluster_epoch(const struct cluster_state *c);
+/*
+ * The leader epoch of the view, from CLUSTER_SERVING on. It is even, and higher with each view. The same number
+ * always has the same gateways.
+ */
+int32_t cluster_epoch(const struct cluster_state *c);
 
 /*
  * Whether clients should not be told that view yet: another gateway may still name the one before, or one of

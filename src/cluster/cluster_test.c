@@ -160,8 +160,8 @@ static void check_one_epoch_is_named(int32_t *highest) {
         if (!c || cluster_phase(c) != CLUSTER_SERVING || cluster_is_changing(c))
             continue;
 
-        CHECK(cluster_epoch(c).number >= *highest);
-        *highest = cluster_epoch(c).number;
+        CHECK(cluster_epoch(c) >= *highest);
+        *highest = cluster_epoch(c);
     }
 }
 

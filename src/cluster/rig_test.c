@@ -340,13 +340,13 @@ static void on_listed(struct cluster_events *events) {
     }
 
     /* An epoch never goes back, and has the same gateways wherever it is shown. */
-    const struct cluster_epoch epoch = cluster_epoch(g->state);
-    if (epoch.number < 0 || !epoch.is_agreed)
+    const int32_t epoch = cluster_epoch(g->state);
+    if (epoch < 0)
         return;
-    SIM_CHECK(epoch.number >= g->epoch && epoch.number < SIM_EPOCHS_MAX);
-    SIM_CHECK(sim.has_lost_records || !sim.views[epoch.number] || sim.views[epoch.number] == nodes);
-    g->epoch = epoch.number;
-    sim.views[epoch.number] = nodes;
+    SIM_CHECK(epoch >= g->epoch && epoch < SIM_EPOCHS_MAX);
+    SIM_CHECK(sim.has_lost_records || !sim.views[epoch] || sim.views[epoch] == nodes);
+    g->epoch = epoch;
+    sim.views[epoch] = nodes;
 }
 
 static void on_problem(struct cluster_events *events, enum cluster_problem problem, const char *text) {

@@ -79,7 +79,7 @@ static bool displace_twins(struct cluster_roster *roster, const struct roster_ro
  * only after an election, and must not count as a sign of life from that time.
  */
 static int64_t sent_ms_max(const struct roster_row *row, const struct cluster_record *r, int64_t now_ms) {
-    if (!row->has_views || row->state != ROSTER_LIVE || now_ms - row->read_ms > UINT16_MAX)
+    if (row->state != ROSTER_LIVE || now_ms - row->read_ms > UINT16_MAX)
         return now_ms;
     return MIN(now_ms, row->read_ms + (uint16_t)(r->sent_ms - row->sent_ms));
 }
@@ -97,7 +97,6 @@ void roster_note(struct cluster_roster *roster, struct roster_row *row, const st
     row->held = r->held;
     row->refused = r->refused;
     row->reach = r->reach;
-    row->has_views = r->view.len > 0;
     row->has_left = r->type == FORMAT_BYE;
     row->is_after_view = true;
 
@@ -122,8 +121,7 @@ void roster_excuse(struct cluster_roster *roster, int64_t excused_ms, int64_t le
     const int64_t heard_ms_max = x->now_ms - MAX(x->settings.silence_ms - left_ms, 0);
     for (int32_t i = 0; i < roster->rows_count; i++) {
         struct roster_row *row = &roster->rows[i];
-        const int64_t limit_ms = row->has_views ? heard_ms_max : x->now_ms;
-        row->heard_ms = MAX(row->heard_ms, MIN(row->heard_ms + excused_ms, limit_ms));
+        row->heard_ms = MAX(row->heard_ms, MIN(row->heard_ms + excused_ms, heard_ms_max));
     }
 }
 

@@ -27,7 +27,6 @@ struct roster_row {
     uint16_t held, refused;
     int32_t reach;      /* the nodes of Iggy that it surely reaches */
     bool has_left;      /* with BYE */
-    bool has_views;     /* its release takes part in the agreement */
     bool is_after_view; /* its last record follows the one that began the present view */
 };
 

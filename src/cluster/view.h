@@ -11,9 +11,12 @@
 #define VIEW_BYTES_MAX (5 + 4 * CLUSTER_GATEWAYS_MAX)
 
 struct cluster_view {
-    int32_t epoch;  /* even; -1: there is no view */
-    bool has_older; /* a member runs a release without views */
+    int32_t epoch; /* even; -1: there is no view */
+
+    /* Only stored, because gateways of 0.8.0 compare them. */
+    bool has_older; /* a member ran a release without views */
     bool has_risen; /* an earlier view has shown clients an epoch above 0 */
+
     int32_t count;
     int32_t node_ids[CLUSTER_GATEWAYS_MAX]; /* rising */
 };

@@ -82,30 +82,18 @@ TEST(a_gateway_that_was_left_out_returns_with_a_higher_epoch) {
     sim_end();
 }
 
-static void store_hello_without_a_view(void) {
-    uint8_t record[128];
-    const struct cluster_record r = {.type = FORMAT_HELLO, .node_id = 8, .incarnation = 8, .serial = 1};
-    uint8_t *at = format_put_record(record, &r);
-    at = format_put_listener(at, &(struct cluster_listener){STR("PLAIN"), STR("host"), 9008});
-    sim_store(0, (struct bytes){record, (int32_t)(at - record)});
-}
+TEST(a_stored_view_with_a_release_without_views_is_replaced) {
+    const struct cluster_view stored = {.epoch = 4, .has_older = true, .count = 1};
+    uint8_t bytes[VIEW_BYTES_MAX];
+    const struct cluster_record r = {.view = {bytes, view_encode(&stored, false, bytes)}};
+    struct cluster_roster roster = {0};
+    struct view_agreement a;
+    agreement_init(&a);
+    agreement_note(&a, &roster, &r);
 
-TEST(beside_an_older_gateway_the_epoch_stays_0_or_is_not_shown) {
-    for (int32_t count = 1; count <= 2; count++) {
-        const int32_t epoch = begin_cluster(1, count);
-        store_hello_without_a_view();
-        sim_run(1000);
-        CHECK_EQ(gateways->listed, count + 1);
-        CHECK(!cluster_epoch(gateways->state).is_agreed);
-        CHECK_EQ(cluster_epoch(gateways->state).number, epoch == 0 ? 0 : -1);
-
-        sim_run(30000);
-        CHECK(!cluster_epoch(gateways->state).is_agreed && gateways->listed == count);
-        sim_run(32000);
-        CHECK(cluster_epoch(gateways->state).is_agreed && gateways->epoch > epoch);
-        sim_check_calm();
-        sim_end();
-    }
+    struct cluster_view next;
+    CHECK(agreement_next(&a, &roster, false, &next));
+    CHECK(next.epoch == 6 && !next.has_older && !next.has_risen);
 }
 
 TEST(an_epoch_that_has_two_views_is_replaced) {

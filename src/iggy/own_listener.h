@@ -10,6 +10,6 @@
 /* Gateways of other releases look for this text, so it must never change. */
 #define OWN_LISTENER_MARK "+iggy-gateway-kafka"
 
-/* server_version: of the response to a login. Also true for our releases without the mark. Any thread. */
+/* server_version: of the response to a login. Any thread. */
 bool own_listener_has_version(const char *server_version);
 #endif

@@ -30,7 +30,7 @@ int32_t brokers_epoch(const struct request *r, int32_t asked) {
         return r->kafka->settings.backend->leader_epoch;
 
     const int32_t epoch = gateways_of(r).epoch;
-    return asked >= 0 && (epoch < 0 || (asked <= epoch + 1 && asked % 2 != 0)) ? asked : epoch;
+    return asked >= 0 && asked <= epoch + 1 && asked % 2 != 0 ? asked : epoch;
 }
 
 static struct broker broker_here(const struct request *r) {
@@ -120,7 +120,7 @@ bool topic_leaders_of(struct request *r, const struct brokers *b, const struct b
             return false;
 
     /* Until a view has the epoch of a new choice, the odd one below is shown. So that view outranks it. */
-    if (out->chosen.epoch > out->epoch && gateways_of(r).has_epochs) {
+    if (out->chosen.epoch > out->epoch && brokers_are_several(r)) {
         struct coordination *c = r->kafka->settings.backend->coordination;
         out->epoch = out->chosen.epoch - 1;
         c->raise_epoch(c, out->chosen.epoch);

@@ -36,7 +36,7 @@ bool brokers_are_cut_off(const struct request *r); /* as in struct gateways */
 
 /*
  * The leader epoch with which to compare a client's (D4-11); asked -1: the present one. It is the client's own
- * where gateways cannot judge that: beside an older release, and for an odd one, which lies between two views.
+ * for an odd one, which lies between two views, so that gateways cannot judge it.
  */
 int32_t brokers_epoch(const struct request *r, int32_t asked);
 

@@ -67,8 +67,7 @@ LOST_RECORDS = (
     "above has flush.messages=1, check that Iggy restarts with the same data directory.")
 SKIPPED_RECORDS = (
     "After the kill, Iggy began the empty partition at offset {first}. The gateway treated the gap as "
-    "retention, so the consumer jumped to the end. Set IGGY_KAFKA_FETCH_BELOW_START=read, or leave it unset "
-    "with a gateway of 0.6.0 or later.")
+    "retention, so the consumer jumped to the end. Set IGGY_KAFKA_FETCH_BELOW_START=read, or leave it unset.")
 LOST_COMMIT = (
     "Iggy acknowledged a commit that it had not stored durably, so a group would repeat or skip records. Set "
     "IGGY_KAFKA_TOPIC_DURABILITY=persisted. It applies only to new topics, also for the internal ones "

@@ -95,7 +95,7 @@ TEST(no_stall_of_a_search_with_short_pages_and_a_false_end) {
 }
 
 TEST(no_stall_of_a_search_at_the_gap_of_a_repair_behind_our_listener) {
-    static const char *const releases[] = {"0.6.0", "0.9.0" OWN_LISTENER_MARK, "1.0.0" OWN_LISTENER_MARK};
+    static const char *const releases[] = {"0.8.0" OWN_LISTENER_MARK, "1.0.0" OWN_LISTENER_MARK};
     for (size_t i = 0; i < COUNT_OF(releases); i++) {
         open_with(IGGY_0_11);
         fake_lock(&rig.server);

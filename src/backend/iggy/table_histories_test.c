@@ -35,7 +35,7 @@ struct model_request {
 struct model_faults {
     bool delays;       /* requests arrive late, twice or never, and gateways crash */
     bool loses_tails;  /* the topic is not persisted, and has power cuts */
-    bool has_old_ones; /* older gateways write, too */
+    bool has_old_ones; /* some changes have no label */
 };
 
 static struct {
@@ -52,7 +52,7 @@ static struct {
     int32_t requests_count;
 
     void *truth;   /* all changes, without copies */
-    void *running; /* of an older gateway that has read every message */
+    void *running; /* all messages, copies too */
     struct log_replay gateways[GATEWAYS];
     int64_t read_count, deleted_count, stale_count;
 } model;
@@ -283,7 +283,7 @@ static void change_send(bool is_older) {
 /* Returns false if no checkpoint was due. */
 static bool gateway_checkpoint(struct log_replay *g) {
     gateway_read(g);
-    if (!replay_is_due(g, model.now_ms))
+    if (!replay_is_due(g))
         return false;
 
     struct log_copies copies;
@@ -342,8 +342,8 @@ static bool gateway_trim(struct log_replay *g) {
 
 /* ---- histories ---- */
 
-/* An older gateway that starts now applies every message that is left. */
-static bool older_start_is_right(void) {
+/* A start without a usable checkpoint applies every message that is left. */
+static bool plain_start_is_right(void) {
     void *table = mem_take_zeroed(1, model.kind->size);
     CHECK(table);
     for (int32_t i = model.first; i < model.count; i++)
@@ -376,9 +376,9 @@ static void step_run(int32_t step) {
     else if (kind == 99 && model.faults.loses_tails)
         power_cut();
 
-    /* Without late copies, older gateways are right at every moment. */
+    /* Without late copies, such readers are right at every moment. */
     if (!model.faults.delays && !model.faults.loses_tails && kind >= 60)
-        CHECK(is_right(model.running) && older_start_is_right());
+        CHECK(is_right(model.running) && plain_start_is_right());
 }
 
 /* One gateway is left, all requests have arrived, and a day has passed. */
@@ -390,7 +390,7 @@ static void history_calm_down(void) {
     model.now_ms += TRIM_DEBT_MS + 1;
     for (int32_t i = 0; gateway_checkpoint(g); i++)
         CHECK(i < 4);
-    CHECK(model.faults.loses_tails || (is_right(model.running) && older_start_is_right()));
+    CHECK(model.faults.loses_tails || (is_right(model.running) && plain_start_is_right()));
 
     for (int32_t i = 0; i < 8 * WINDOW_MESSAGES; i++) {
         model.now_ms += REPLAY_FLUSH_MS / 4;
@@ -445,7 +445,7 @@ static void histories_run(struct model_faults faults) {
     CHECK(model.deleted_count > 20 * (int64_t)count);
 }
 
-TEST_COSTLY(table_histories_without_late_requests_are_right_for_older_gateways_at_every_moment) {
+TEST_COSTLY(table_histories_without_late_requests_are_right_for_plain_readers_at_every_moment) {
     histories_run((struct model_faults){.has_old_ones = true});
 }
 

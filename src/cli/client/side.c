@@ -438,7 +438,6 @@ rd_kafka_resp_err_t side_find_storage(struct import_side *s, int32_t broker_id) 
     const rd_kafka_resp_err_t error = admin_call_describe_broker(&call, broker_id, NULL, &broker);
 
     if (broker) {
-        /* A bridge of version 0.3 shows no protocol, and of a log's settings only those that were set. */
         const char *protocol = broker_setting(broker, "iggy.protocol.version");
         const bool has_log =
             broker_setting(broker, "log.segment.bytes") && broker_setting(broker, "log.retention.bytes") &&

@@ -1,4 +1,4 @@
-/* The Helm chart's variables. They lack our prefix, so that the chart also works with older images. */
+/* The Helm chart's variables. */
 #include "config/image/container.h"
 #include "config/text.h"
 

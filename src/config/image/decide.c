@@ -274,23 +274,3 @@ enum status image_decide(const struct image_call *call, struct image_plan *plan_
         plan_out->marker = choose_marker(&c, config_out);
     return st;
 }
-
-enum status image_restore_directory(const struct image_call *call, struct image_plan *plan_out,
-                                    const char **path_out, struct config_report *report) {
-    struct container c;
-    if (container_init(&c, call, plan_out))
-        return ST_NO_MEMORY;
-
-    directory_find(&c);
-    if (c.lacks_memory)
-        return ST_NO_MEMORY;
-
-    if (c.directory.has_kafka_files && (c.is_elsewhere || !c.directory.has_log)) {
-        report_add(report,
-                   "%s has the files of Apache Kafka, which a restore would delete. Mount a new volume",
-                   c.directory.path);
-        return ST_INVALID;
-    }
-    *path_out = c.directory.path;
-    return ST_OK;
-}

@@ -46,11 +46,4 @@ struct image_plan {
  */
 enum status image_decide(const struct image_call *call, struct image_plan *plan_out,
                          struct config *config_out, struct config_report *report) MUST_USE;
-
-/*
- * The directory that the shell commands of the manual up to 0.7.0 empty and fill for a restore; in the plan's arena.
- * ST_INVALID, with a message: it has Kafka's files; ST_NO_MEMORY
- */
-enum status image_restore_directory(const struct image_call *call, struct image_plan *plan_out,
-                                    const char **path_out, struct config_report *report) MUST_USE;
 #endif

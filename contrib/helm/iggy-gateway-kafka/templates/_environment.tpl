@@ -32,7 +32,6 @@
     fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
 - {name: IGGY_KAFKA_IGGY_ADDR, value: {{ join "," $v.iggy.addresses | quote }}}
 {{- include "kafka.credentials" (list "IGGY" $v.iggy.credentialsSecret) }}
-{{- /* Images up to 0.5.0 need the variable above. */}}
 # The image prefers this file, which follows the Secret.
 - {name: CHART_IGGY_PASSWORD_FILE, value: /run/iggy-gateway-kafka/password}
 - {name: IGGY_KAFKA_TOPIC_DURABILITY, value: {{ $v.iggy.durability }}}

@@ -35,9 +35,8 @@ struct gateway_list {
     struct op delivery;
     struct gateway_list **place; /* in cluster_log.lists */
     struct arena memory;
-    struct cluster_epoch epoch;
+    int32_t epoch;
     int64_t cut_off_ms; /* since when; 0: this gateway is not cut off */
-    bool has_one_without_joins;
     int32_t count, leaders_count;
     struct gateway all[];
 };
@@ -89,27 +88,13 @@ static void gateway_list_on_delivery(struct op *op) {
     *list->place = list;
 }
 
-static bool has_one_without_joins(const struct cluster_gateway *all, int32_t count) {
-    for (const struct cluster_gateway *g = all; g < all + count; g++) {
-        bool has_joins = false;
-        for (int32_t i = 0; i < g->listeners_count; i++)
-            has_joins |= str_equal(g->listeners[i].name, LISTENER_JOINS);
-        if (!has_joins)
-            return true;
-    }
-    return false;
-}
-
 /* Without memory, or until a view outranks the shown one, lists_are_old stays set for the next step. */
 static void publish_gateways(struct cluster_log *log) {
-    struct cluster_epoch epoch = cluster_epoch(log->state);
-    if (epoch.is_agreed) {
-        epoch.number += log->is_cut_off;
-        if (epoch.number < log->shown_epoch)
-            return;
-        log->shown_epoch = epoch.number;
-        cluster_raise_epoch(log->state, epoch.number);
-    }
+    const int32_t epoch = cluster_epoch(log->state) + log->is_cut_off;
+    if (epoch < log->shown_epoch)
+        return;
+    log->shown_epoch = epoch;
+    cluster_raise_epoch(log->state, epoch);
 
     const struct bridge *b = log->loop->bridge;
     struct cluster_gateway all[2 * CLUSTER_GATEWAYS_MAX];
@@ -128,7 +113,6 @@ static void publish_gateways(struct cluster_log *log) {
         if (!list)
             return;
         list->leaders_count = count;
-        list->has_one_without_joins = has_one_without_joins(all, listed_count);
         list->epoch = epoch;
         list->cut_off_ms = log->is_cut_off ? clock_ms() : 0;
         list->place = &log->lists[i];
@@ -142,7 +126,7 @@ static void publish_gateways(struct cluster_log *log) {
     for (int32_t i = 0, len = 0; i < count; i++)
         len += snprintf(ids + len, sizeof ids - (size_t)len, "%s%d", i > 0 ? "," : "", all[i].node_id);
     log_line(LOG_INFO, "cluster", "the live gateways have changed", LTEXT("node_ids", ids),
-             LINT("epoch", epoch.number));
+             LINT("epoch", epoch));
 }
 
 static struct gateways coordination_gateways(struct coordination *c) {
@@ -153,12 +137,10 @@ static struct gateways coordination_gateways(struct coordination *c) {
     const int64_t steps = list->cut_off_ms > 0 ? (clock_ms() - list->cut_off_ms) / ROTATION_MS : 0;
     return (struct gateways){.all = list->all,
                              .count = list->leaders_count,
-                             .epoch = list->epoch.number,
-                             .has_epochs = list->epoch.is_agreed,
+                             .epoch = list->epoch,
                              .rotation = (int32_t)(steps % list->leaders_count),
                              .is_cut_off = list->cut_off_ms > 0,
-                             .standby_count = list->count - list->leaders_count,
-                             .has_one_without_joins = list->has_one_without_joins};
+                             .standby_count = list->count - list->leaders_count};
 }
 
 static bool coordination_is_changing(struct coordination *c) {

@@ -18,7 +18,7 @@
 #include "backend/iggy/core/sends.h"
 #include "base/logging.h"
 
-/* A gateway lists this listener if it can find the retry of a joined batch (G-49). No client matches the name. */
+/* Beside a gateway that does not list this listener, one of 0.8.0 joins no batches. No client matches the name. */
 #define LISTENER_JOINS STR("\1joins")
 
 /* Values of log_slot.here_until_ms that are no times. */

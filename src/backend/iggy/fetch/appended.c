@@ -33,7 +33,7 @@ static bool write_may_be_page(struct bridge *b, const struct appended *write) {
 }
 
 /* No chunks: consumers must poll. The caller releases them. */
-static struct chunk_list write_convert(const struct appended *write, int32_t leader_epoch) {
+static struct chunk_list write_convert(const struct appended *write) {
     const int64_t bytes = write_bytes(write);
     uint8_t *stored = mem_take((size_t)bytes);
     if (!stored)
@@ -47,12 +47,11 @@ static struct chunk_list write_convert(const struct appended *write, int32_t lea
     const int64_t end = write->base + write->count;
     struct page_conversion c = {.page = {{stored, (int32_t)bytes}, (uint32_t)write->count, (uint64_t)end - 1},
                                 .offset = write->base,
-                                .bytes_max = INT64_MAX,
-                                .leader_epoch = leader_epoch};
+                                .bytes_max = INT64_MAX};
     const bool is_whole = !page_convert(&c) && c.chunks.all[c.chunks.count - 1]->next == end;
     mem_free(stored);
 
-    /* The Iggy listener of release 0.4.0 responds with a later time than it has stored. */
+    /* Iggy does not promise that the time in its response is the stored one. */
     if (!is_whole || c.has_server_time)
         chunk_list_release(&c.chunks);
     return c.chunks;
@@ -67,10 +66,9 @@ static void write_report(struct bridge_loop *l, const struct appended *write) {
     struct chunk_list chunks = {0};
 
     if (write_may_be_page(b, write)) {
-        const int32_t leader_epoch = page_leader_epoch(&b->base);
-        place.key = page_key_of(m, write->partition, leader_epoch, CODEC_NONE);
+        place.key = page_key_of(m, write->partition, CODEC_NONE);
         if (page_is_wanted(b->pages, &place, watches_exist(b, m->name, write->partition)))
-            chunks = write_convert(write, leader_epoch);
+            chunks = write_convert(write);
     }
 
     const struct end_report report = {.source = write->has_stamp ? END_MAYBE_REPEAT : END_WRITE,

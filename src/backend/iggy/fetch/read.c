@@ -328,12 +328,6 @@ static void topic_add(struct reading *r, int32_t count) {
     }
 }
 
-/* With an epoch, clients check their position at a new leader. An older release may ask a late copy then. */
-int32_t page_leader_epoch(const struct backend *backend) {
-    struct coordination *c = backend->coordination;
-    return !coordination_is_cluster(c) || c->gateways(c).has_epochs ? 0 : -1;
-}
-
 /* NULL: no memory. */
 static struct reading *reading_new(struct backend *backend, struct backend_read *call) {
     size_t topics_count = 0;
@@ -353,7 +347,6 @@ static struct reading *reading_new(struct backend *backend, struct backend_read 
     r->topics = topics;
     r->arrived_us = clock_us();
     r->fresh_us = MAX(PAGE_FRESH_US, iggy_distance_op(backend).window_us);
-    r->leader_epoch = page_leader_epoch(backend);
     while (r->parts_count < call->parts_count)
         topic_add(r, topic_length(call, r->parts_count));
     return r;

@@ -23,16 +23,14 @@
 
 /* ---- places ---- */
 
-struct cache_key page_key_of(const struct topic_metadata *m, int32_t partition, int32_t leader_epoch,
-                             enum codec codec) {
+struct cache_key page_key_of(const struct topic_metadata *m, int32_t partition, enum codec codec) {
     const struct iggy_partition_context *context = &m->partitions[partition].context;
     const struct {
         struct uuid topic;
         uint64_t incarnation, owner_generation;
-        int32_t partition, leader_epoch;
-        int64_t codec;
-    } name = {m->facts.id, context->incarnation, context->owner_generation, partition, leader_epoch, codec};
-    static_assert(sizeof name == 48, "padding would be hashed");
+        int32_t partition, codec;
+    } name = {m->facts.id, context->incarnation, context->owner_generation, partition, codec};
+    static_assert(sizeof name == 40, "padding would be hashed");
 
     const XXH128_hash_t hash = XXH3_128bits(&name, sizeof name);
     return (struct cache_key){hash.low64, hash.high64};
@@ -41,14 +39,13 @@ struct cache_key page_key_of(const struct topic_metadata *m, int32_t partition, 
 struct page_place read_part_place(const struct read_part *p, int64_t offset, const struct known_end *known) {
     const struct reading *r = p->topic->reading;
     const enum codec codec = read_topic_codec(p->topic);
-    return (struct page_place){
-        .key = page_key_of(p->topic->metadata, p->call->partition, r->leader_epoch, codec),
-        .codec = codec,
-        .partition = p->call->partition,
-        .offset = offset,
-        .end = known->offset,
-        .read_after_us = page_doubt_us(r->loop->bridge, known),
-        .now_us = clock_us()};
+    return (struct page_place){.key = page_key_of(p->topic->metadata, p->call->partition, codec),
+                               .codec = codec,
+                               .partition = p->call->partition,
+                               .offset = offset,
+                               .end = known->offset,
+                               .read_after_us = page_doubt_us(r->loop->bridge, known),
+                               .now_us = clock_us()};
 }
 
 /* The offsets may have had records that were deleted, and the consumer gets no error. */

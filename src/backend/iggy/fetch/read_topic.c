@@ -23,7 +23,6 @@ struct request_terms read_topic_terms(const struct read_topic *t) {
     const struct reading *r = t->reading;
     return (struct request_terms){.loop = r->loop,
                                   .metadata = t->metadata,
-                                  .leader_epoch = r->leader_epoch,
                                   .connection = r->call->connection,
                                   .began_ms = t->began_ms,
                                   .bytes_max = t->bytes_max};

@@ -96,9 +96,8 @@ struct reading {
     struct backend_read *call; /* NULL: released; it is freed when nothing is pending */
     int32_t pending;           /* ops of its topics and parts */
     int64_t arrived_us;
-    int64_t fresh_us;     /* the age of an answer that serves a consumer that continues (D2-45) */
-    int32_t leader_epoch; /* of all batches (D4-11) */
-    int32_t nodes_count;  /* of Iggy, when the last round began */
+    int64_t fresh_us;    /* the age of an answer that serves a consumer that continues (D2-45) */
+    int32_t nodes_count; /* of Iggy, when the last round began */
 
     bool in_round;
     int64_t round_us;      /* when the last one began */
@@ -128,9 +127,6 @@ static inline struct known_end read_part_end(const struct read_part *p) {
 }
 
 /* ---- read.c ---- */
-
-/* The leader epoch of new chunks (D4-11). */
-int32_t page_leader_epoch(const struct backend *backend);
 
 /* Changes the state of a part. The change to PART_ANSWERED is told to the round or the watch. */
 void read_part_move(struct read_part *p, enum part_state to);
@@ -204,8 +200,7 @@ int64_t read_part_counted_us(const struct read_part *p, const struct known_end *
 int64_t read_part_backlog_bytes(const struct read_part *p, int64_t end);
 
 /* The key of a page_place. m must have the partition. */
-struct cache_key page_key_of(const struct topic_metadata *m, int32_t partition, int32_t leader_epoch,
-                             enum codec codec);
+struct cache_key page_key_of(const struct topic_metadata *m, int32_t partition, enum codec codec);
 
 /* Of a part that exists. */
 struct page_place read_part_place(const struct read_part *p, int64_t offset, const struct known_end *known);

@@ -24,7 +24,7 @@ struct offsets_table {
     struct sorted groups; /* struct table_group, owned, in name order */
 
     /*
-     * The size as release 0.6.0 counts it, which has an array up to the highest partition. The memory is
+     * The size with an array up to the highest partition. The memory is
      * less where a group has few partitions of a topic, so that a short message cannot take much of it.
      */
     int64_t bytes;

@@ -26,7 +26,7 @@
 #define CHANGE_BUCKETS     4096
 #define US_PER_MS          1000
 
-/* Release 0.6.0 cannot read over 256 MiB. The rest is for what several gateways add at the same time. */
+/* 256 MiB, less what several gateways may add at the same time. */
 #define OFFSETS_TABLE_BYTES_MAX ((int64_t)248 << 20)
 #define UNREAD_BYTES_MAX        ((int64_t)512 << 10)
 #define FREE_SHARE              32 /* commits that a read has covered may add this share of the free bytes */

@@ -119,7 +119,7 @@ static enum status convert_one(struct page_conversion *c, struct message_map *ma
         return finished != ST_NOT_FOUND ? finished : st == ST_OVER_BUDGET ? ST_BAD_RECORD : st;
     }
 
-    batch_set_leader_epoch(chunk->batch.ptr, c->leader_epoch);
+    batch_set_leader_epoch(chunk->batch.ptr, 0); /* D4-11 */
     if (c->codec != CODEC_NONE)
         chunk_compress(chunk, c->codec);
     chunk_trim(chunk);

@@ -66,9 +66,8 @@ struct page_conversion {
     int64_t offset;     /* that was asked for */
     int64_t bytes_max;  /* the rest of the page is left out after this many chunk_plain_bytes */
     int64_t near_bytes; /* a page is a backlog if about this many bytes of messages follow it, or more */
-    int32_t leader_epoch;
-    enum codec codec;         /* for each chunk that it makes smaller */
-    bool skip;                /* as in message_map_init */
+    enum codec codec;   /* for each chunk that it makes smaller */
+    bool skip;          /* as in message_map_init */
     struct chunk_list chunks; /* out; the caller releases it */
     int64_t skipped_count;    /* out */
     bool has_server_time;     /* out, as in message_map */

@@ -143,7 +143,6 @@ static void part_convert(struct request_part *p) {
                                 .offset = p->offset,
                                 .bytes_max = MAX(p->read->size.bytes, SURPLUS_BYTES_MAX),
                                 .near_bytes = NEAR_BYTES_MAX,
-                                .leader_epoch = r->leader_epoch,
                                 .codec = part_codec(p),
                                 .skip = r->loop->bridge->settings.skip_unmappable};
     assert(c.codec == CODEC_NONE || !loop_current());

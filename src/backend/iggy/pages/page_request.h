@@ -40,7 +40,6 @@ static inline int64_t page_doubt_us(struct bridge *b, const struct known_end *kn
 struct request_terms {
     struct bridge_loop *loop;
     struct topic_metadata *metadata; /* a request takes its own reference */
-    int32_t leader_epoch;            /* of the batches (D4-11) */
     uint64_t connection;             /* of the consumer that leads */
     int64_t began_ms;                /* when that consumer began to read */
     int64_t bytes_max;               /* of a FetchMessages */

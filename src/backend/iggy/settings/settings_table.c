@@ -276,7 +276,7 @@ static void kind_release(void *table) {
     settings_table_release(table);
 }
 
-/* Older gateways compare only the payloads of messages, so each mark has its own nonce. */
+/* Each mark has its own nonce, so that no two have the same payload. */
 static int32_t kind_mark(uint64_t nonce, uint8_t out[LOG_MARK_BYTES_MAX]) {
     memset(out, 0, HEAD_BYTES);
     memcpy(out, magic, sizeof magic);

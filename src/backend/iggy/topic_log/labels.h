@@ -1,6 +1,6 @@
 /*
- * The label of a message in a topic log: a user header that says why the message was written. Older gateways
- * read only payloads. docs/internals/TOPIC_LOG.md has the bytes. No I/O.
+ * The label of a message in a topic log: a user header that says why the message was written.
+ * docs/internals/TOPIC_LOG.md has the bytes. No I/O.
  */
 #ifndef BACKEND_IGGY_LABELS_H
 #define BACKEND_IGGY_LABELS_H
@@ -11,7 +11,7 @@
 
 /* The numbers are stored. */
 enum label_kind {
-    LABEL_NONE = 0,       /* a change by an older gateway, or a message of another program */
+    LABEL_NONE = 0,       /* a change that 0.2.0 or earlier has stored, or a message of another program */
     LABEL_CHANGE = 1,     /* a change of the table */
     LABEL_MIRRORED = 2,   /* a change that a more durable store has, too */
     LABEL_COPY = 3,       /* repeats rows for readers that begin later */

@@ -148,10 +148,6 @@ static enum status table_apply(struct log_replay *r, const struct log_message *m
 
     if (kind != LABEL_MIRRORED && kind != LABEL_COPY)
         r->changed_wall_ms = larger(r->changed_wall_ms, wall_ms);
-    if (kind == LABEL_NONE) {
-        r->older_bytes = r->bytes;
-        r->older_wall_ms = wall_ms;
-    }
     return st;
 }
 
@@ -312,14 +308,11 @@ bool replay_end_page(struct log_replay *r, uint64_t last_offset) {
 
 /* ---- keeping the log short ---- */
 
-bool replay_is_due(const struct log_replay *r, int64_t wall_ms) {
+bool replay_is_due(const struct log_replay *r) {
     if (r->phase != REPLAY_EXACT || r->has_unknown || !r->range.has_begun)
         return false;
 
-    const int64_t window = window_bytes(r);
-    const bool has_older_writer = r->older_wall_ms > 0 && r->bytes - r->older_bytes < window &&
-                                  wall_ms - r->older_wall_ms < REPLAY_QUIET_MS;
-    return r->stale_until > 0 || (r->bytes - r->checkpoint_bytes >= window && !has_older_writer);
+    return r->stale_until > 0 || r->bytes - r->checkpoint_bytes >= window_bytes(r);
 }
 
 enum status replay_copy(const struct log_replay *r, struct log_copies *out) {

@@ -14,10 +14,9 @@
 #include "backend/iggy/topic_log/labels.h"
 #include "backend/iggy/topic_log/table_kind.h"
 
-#define REPLAY_WINDOW_BYTES  ((int64_t)256 << 10)      /* with twice the table: the distance of checkpoints */
-#define REPLAY_SPAN_MESSAGES 16                        /* the first range that is searched for a checkpoint */
-#define REPLAY_QUIET_MS      ((int64_t)10 * 60 * 1000) /* after a message of an older gateway */
-#define REPLAY_FLUSH_MS      ((int64_t)2 * 60 * 1000)  /* until a message that is not synced is on disk */
+#define REPLAY_WINDOW_BYTES  ((int64_t)256 << 10)     /* with twice the table: the distance of checkpoints */
+#define REPLAY_SPAN_MESSAGES 16                       /* the first range that is searched for a checkpoint */
+#define REPLAY_FLUSH_MS      ((int64_t)2 * 60 * 1000) /* until a message that is not synced is on disk */
 
 struct log_message {
     uint64_t offset;
@@ -33,7 +32,7 @@ enum replay_phase {
     REPLAY_BEGIN,   /* nothing was read */
     REPLAY_SEARCH,  /* looks for the last checkpoint, in ranges that go back from the end */
     REPLAY_RESTORE, /* applies the range of that checkpoint */
-    REPLAY_PLAIN,   /* applies all messages, as an older gateway does */
+    REPLAY_PLAIN,   /* applies all messages */
     REPLAY_EXACT,   /* the table is that of the whole log before `next`; copies are only checked */
 };
 
@@ -77,9 +76,8 @@ struct log_replay {
     uint64_t stale_from, stale_until; /* these offsets have outdated copies, which no checkpoint covers */
     bool has_unknown;                 /* a message has a later version, so this reader cannot copy all rows */
 
-    int64_t bytes; /* of the messages that were read; the next two are earlier values of it */
-    int64_t checkpoint_bytes, older_bytes;
-    int64_t older_wall_ms; /* of the last message of an older gateway; 0: none */
+    int64_t bytes;            /* of the messages that were read */
+    int64_t checkpoint_bytes; /* that number at the last checkpoint */
     int64_t batch_max;
     int64_t changed_wall_ms; /* as in struct log_checkpoint */
     int64_t unread_wall_ms;  /* the same for the messages that this reader has skipped */
@@ -118,7 +116,7 @@ bool replay_end_page(struct log_replay *r, uint64_t last_offset);
 /* ---- keeping the log short; only after replay_end_page has returned true ---- */
 
 /* Whether the log needs a checkpoint: it has grown, or has an outdated copy. */
-bool replay_is_due(const struct log_replay *r, int64_t wall_ms);
+bool replay_is_due(const struct log_replay *r);
 
 /* The copies that must be appended and read before a checkpoint. ST_NO_MEMORY. */
 enum status replay_copy(const struct log_replay *r, struct log_copies *out) MUST_USE;

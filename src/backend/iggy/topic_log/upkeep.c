@@ -237,8 +237,7 @@ static void trim_on_read(struct op *op) {
         u->waits_count = 0;
         log_append_label(log, &u->append, replay_offer_claim(&log->known, &claim, nonce_new()),
                          u->mark_payload, trim_on_claimed);
-    } else if (step == TRIM_WAIT && u->waits_count < TRIM_WAITS_MAX &&
-               !replay_is_due(&log->known, clock_wall_ms())) {
+    } else if (step == TRIM_WAIT && u->waits_count < TRIM_WAITS_MAX && !replay_is_due(&log->known)) {
         upkeep_pause(log, (int64_t)TRIM_PAUSE_MS << u->waits_count++, pause_on_end);
     } else {
         u->waits_count = 0;
@@ -331,7 +330,7 @@ static void upkeep_step(struct topic_log *log) {
     const struct log_replay *known = &log->known;
     const bool can_write =
         log->is_loaded && !log->is_denied && !log->loop->stopping && log_now_ms(log) >= u->write_after_ms;
-    const bool is_due = can_write && replay_is_due(known, clock_wall_ms());
+    const bool is_due = can_write && replay_is_due(known);
     const bool may_trim = can_write && known->newest.has_begun && known->newest.base != u->tried_base &&
                           log_now_ms(log) >= u->trim_after_ms;
     if (u->state == UPKEEP_PAUSED)

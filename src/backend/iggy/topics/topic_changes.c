@@ -131,7 +131,7 @@ static bool is_retention_ms(struct str key) {
     return str_equal((struct str){key.ptr + prefix, key.len - prefix}, KEY_RETENTION_MS);
 }
 
-/* Older gateways would overflow with a retention above RETENTION_MS_MAX, so none is stored under its key. */
+/* A retention above RETENTION_MS_MAX is stored under a key of its own (MAPPING.md). */
 enum status change_entry(struct change *c, const struct backend_change *changes, int32_t count,
                          struct settings_entry *entry) {
     struct backend_change *stored = arena_take_array(&c->memory, struct backend_change, count + 1);

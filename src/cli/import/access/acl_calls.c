@@ -36,12 +36,12 @@ static enum authorizer_answer authorizer_of(const rd_kafka_ConfigResource_t *bro
     return !name ? AUTHORIZER_NOT_SHOWN : name[0] ? AUTHORIZER_SET : AUTHORIZER_EMPTY;
 }
 
-/* iggy-gateway-kafka says which ACLs it lists. Its releases before 0.5 do not, but their bridge has none. */
+/* iggy-gateway-kafka says which ACLs it lists. */
 static void take_listed_acls(const rd_kafka_ConfigResource_t *broker, struct acl_evidence *out) {
     const char *listed = broker_setting(broker, LISTED_KEY);
     out->says_all_listed = listed && strcmp(listed, "all") == 0;
     out->says_own_listed = listed && strcmp(listed, "own") == 0;
-    if (listed ? strcmp(listed, "none") == 0 : broker_setting(broker, "iggy.protocol.version") != NULL)
+    if (listed && strcmp(listed, "none") == 0)
         out->alter = ALTER_NOT_SERVED;
 }
 
