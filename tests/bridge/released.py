@@ -10,14 +10,12 @@ import tempfile
 
 from tests import ROOT
 from tests.bridge.stored_settings import BROKER, Admin
-from tests.support import releases
 from tests.support.asks import EARLIEST, LATEST, cluster_id, commit, commits, offset_at, setting, write
 from tests.support.bridge import GENERATIONS
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch_all, mktopic, perr, produce, topic_id
 from tests.support.permissions import error
 
-RELEASE = "9b780aa"
 CLUSTER_RELEASES = ("2d23a3d", "8c11f9c", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0")  # with a cluster log and a settings log
 RECORDING = ROOT / "tests" / "golden" / "released-bridge"
 NO_EXPIRY = {"OFFSETS_RETENTION_MINUTES": 2**31 - 1}  # a recording gets old
@@ -133,8 +131,7 @@ def save(name, seen, server):
         archive.add(server.data, "server/data")
 
 
-def record_cluster(release, program=None):
-    released = program or releases.program(release)
+def record_cluster(release, released):
     settings = {"server_settings": {"program": released}, "program": released, "ACCEPT_COMPACT": "true"}
     for generation in GENERATIONS:
         with tempfile.TemporaryDirectory() as folder:
@@ -145,18 +142,5 @@ def record_cluster(release, program=None):
             save(f"{release}-{generation}", seen, gateways.server)
 
 
-def record_first():
-    released = releases.program(RELEASE)
-    for generation in GENERATIONS:
-        with tempfile.TemporaryDirectory() as folder:
-            with deployment(generation, folder, server_settings={"program": released}, program=released) as bridge:
-                store(bridge.bootstrap)
-                seen = observe(bridge.bootstrap)
-            save(generation, seen, bridge.server)
-
-
 if __name__ == "__main__":
-    if sys.argv[1] == RELEASE:
-        record_first()
-    else:
-        record_cluster(*sys.argv[1:])
+    record_cluster(*sys.argv[1:])

@@ -4,7 +4,6 @@ import pytest
 from confluent_kafka import Consumer, TopicPartition
 
 from tests.bridge.kinds import APACHE
-from tests.bridge.routine.history import LAST_RELEASE
 from tests.support import releases
 from tests.support.asks import commit, connect, done, offset_at
 from tests.support.bridge import another_gateway
@@ -104,7 +103,7 @@ def test_idle_metadata_outlive_the_segment_that_had_them(bridge):
 def test_the_last_release_reads_and_moves_offsets_that_have_metadata(kind):
     """The offsets of a long group id share __kafka_offsets with the metadata."""
     with deployment(kind) as site, connect(site) as conn:
-        program = releases.program(LAST_RELEASE)
+        program = releases.last_program()
         with another_gateway(site, program=program) as old, connect(old) as other:
             topic = new_topic(conn)
             for group in "short", "g" * 250:

@@ -34,11 +34,11 @@ def gateways(request):
         yield started
 
 
-def start(gateways, node, program=None, **settings):
+def start(gateways, node, **settings):
     """Kills the node first if it runs."""
     if node in gateways.running():
         gateways.kill(node)
-    gateways.add(node, **settings).program = program
+    gateways.add(node, **settings)
     admin = Admin(gateways[node].start())
     gateways.cleanup.callback(admin.conn.close)
     return admin
@@ -169,28 +169,16 @@ def test_a_cluster_keeps_the_commits_that_a_full_table_cannot_mirror(gateways, m
 
 
 @pytest.mark.release("upgrades")
-@pytest.mark.build("release", reason="34,000 groups")
-def test_release_0_6_0_reads_a_full_table_and_what_it_has_overfilled_opens_whole():
-    with deployment("0.11", gateways=0, CLUSTER="off") as gateways:
-        new = start(gateways, 1).conn
-        assert mktopic(new, "t", 1000) == 0
-        groups = fill(new, "new", "t", 34_000, 999)
-        assert 32_000 < len(groups) < 33_000
+def test_the_table_that_0_6_0_has_overfilled_opens_whole(tmp_path):
+    groups, offsets = [f"{n:05}" for n in range(1750)], {(f"t{n}", 999): 1 for n in range(20)}
+    with deployment("0.11", releases.unpack("overfilled-offsets-0.6.0", tmp_path), gateways=0, CLUSTER="off") as gateways:
+        conn = start(gateways, 1).conn
+        assert listed(conn) == set(groups)
+        assert all(commits(conn, group) == offsets for group in groups)
 
-        old = start(gateways, 2, releases.program("bc2fb807")).conn
-        assert listed(old) == set(groups)
-        groups += fill(old, "old", "t", 3000, 999)
-        assert old.rq("ListGroups", 4)["err"] == REFUSED
-        gateways.stop(2)
-
-        for conn in (new, start(gateways, 3).conn):
-            assert listed(conn) == set(groups)
-            assert all(commits(conn, group) == {("t", 999): 1} for group in groups[::-100])
-
-        assert try_commit(new, "late", "t", 1)["err"] == REFUSED
-        for at in range(0, 3500, 500):
-            delete_groups(new, groups[at : at + 500])
-        commit(new, "late", "t", 1)
+        assert try_commit(conn, "late", "t0", 1)["err"] == REFUSED
+        delete_groups(conn, groups[:200])
+        commit(conn, "late", "t0", 1)
 
 
 # ---- settings ----

@@ -1,10 +1,7 @@
-"""What earlier releases stored in Iggy is read unchanged, and the first one works in front of our listener."""
+"""What earlier releases stored in Iggy is read unchanged, and the last one reads what this program adds."""
 
 import contextlib
 import json
-import os
-import subprocess
-import sys
 import tarfile
 
 import pytest
@@ -18,8 +15,8 @@ from tests.support.asks import commit, commits, write
 from tests.support.bridge import GENERATIONS, PINNED, gateway
 from tests.support.deployment import deployment
 from tests.support.gateways import PROBES
-from tests.support.kwire import Conn, fetch_all, mktopic
-from tests.support.sdk import Client, payloads, sdk_for
+from tests.support.kwire import Conn, fetch_all
+from tests.support.sdk import Client, payloads
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
@@ -30,7 +27,7 @@ LISTENERS = [pytest.param(kind, marks=pytest.mark.release("upgrades")) for kind 
 
 @pytest.fixture(scope="module")
 def program():
-    return releases.program(released.RELEASE)
+    return releases.last_program()
 
 
 def go_on(bootstrap):
@@ -84,45 +81,23 @@ def test_the_recording_of_a_cluster_is_read_as_its_release_read_it(release, gene
         go_on(bridge.bootstrap)
 
 
-def assert_both_forms_are_read(bridge, sdk):
-    """An earlier release has stored the record UNSORTED, and then the current program."""
-    with contextlib.closing(Client(sdk, bridge.server.iggy_address)) as iggy:
-        iggy.login(user=ROOT_USER, password=ROOT_PASSWORD)
-        old, new = iggy.poll(stream="kafka", topic="limited.topic", partition=0, consumer="c", how="first", count=3)
-    assert old["id"] == "0" and ["string", "kafka.envelope", "raw", "01"] in old["headers"]
-    assert new["id"] != "0" and payloads([new]) == [released.UNSORTED[1]]
-
-    records = fetch_all(Conn(bridge.bootstrap, timeout=60), "limited.topic", t=60)
-    assert [(one.key, one.val, one.hdrs) for one in records] == [released.UNSORTED] * 2
-
-
 def test_a_recorded_envelope_of_unsorted_headers_is_read_beside_the_new_form(tmp_path):
     with tarfile.open(RECORDING / "8c11f9c-0.11.tar.gz") as archive:
         archive.extractall(tmp_path)
 
     with deployment("0.11", tmp_path) as bridge:
         released.store_unsorted(Conn(bridge.bootstrap, timeout=60))
-        assert_both_forms_are_read(bridge, "python-0.11")
+        with contextlib.closing(Client("python-0.11", bridge.server.iggy_address)) as iggy:
+            iggy.login(user=ROOT_USER, password=ROOT_PASSWORD)
+            old, new = iggy.poll(stream="kafka", topic="limited.topic", partition=0, consumer="c", how="first", count=3)
+        assert old["id"] == "0" and ["string", "kafka.envelope", "raw", "01"] in old["headers"]
+        assert new["id"] != "0" and payloads([new]) == [released.UNSORTED[1]]
 
-
-@pytest.mark.parametrize("kind", [*LISTENERS[:2], APACHE[0]])
-def test_8c11f9c_and_this_program_read_each_others_unsorted_headers_in_order(kind, tmp_path):
-    old, sdk = releases.program("8c11f9c"), sdk_for(kind)
-    with deployment(kind, tmp_path, program=old) as bridge:
-        conn = Conn(bridge.bootstrap, timeout=60)
-        assert mktopic(conn, "limited.topic", 1, released.LIMITS) == 0
-        released.store_unsorted(conn)
-
-        replace(bridge.gateway, None)
-        released.store_unsorted(Conn(bridge.bootstrap, timeout=60))
-        assert_both_forms_are_read(bridge, sdk)
-
-        replace(bridge.gateway, old)
-        assert_both_forms_are_read(bridge, sdk)
+        records = fetch_all(Conn(bridge.bootstrap, timeout=60), "limited.topic", t=60)
+        assert [(one.key, one.val, one.hdrs) for one in records] == [released.UNSORTED] * 2
 
 
 @pytest.mark.parametrize("kind", [*LISTENERS, *APACHE])
-@pytest.mark.protocol_0_11  # the release sends requests without the context that Iggy 0.10 requires
 def test_an_upgrade_and_the_way_back_change_nothing(program, kind, tmp_path):
     with deployment(kind, tmp_path, program=program) as bridge:
         store(bridge.bootstrap)
@@ -136,31 +111,20 @@ def test_an_upgrade_and_the_way_back_change_nothing(program, kind, tmp_path):
         assert observe(bridge.bootstrap) == after
 
 
-@pytest.mark.parametrize("kind", [*LISTENERS[:2], *APACHE])
-@pytest.mark.protocol_0_11  # the release sends requests without the context that Iggy 0.10 requires
-def test_a_compacted_topic_of_the_release_stays_without_limits(program, kind, tmp_path):
-    """The release shows Iggy's own limits, and reads records with LogAppendTime."""
+def test_a_compacted_topic_of_0_1_0_keeps_its_settings_and_records(tmp_path):
+    stored = {"cleanup.policy": "compact", "retention.bytes": "-1", "retention.ms": "-1"}
     changes = {"retention.ms": "1", "message.timestamp.type": "LogAppendTime"}
-    with deployment(kind, tmp_path, program=program, ACCEPT_COMPACT="true") as bridge:
+    with deployment("0.11", releases.unpack("compacted-in-iggy-0.1.0", tmp_path), ACCEPT_COMPACT="true") as bridge:
         admin = Admin(bridge.gateway)
-        admin.create("table", {"cleanup.policy": "compact"})
-        write(admin.conn, "table", [b"no key"], ts=1000)
-        before = admin.own("table")
+        assert admin.own("table") == stored
+        assert (admin.alter("table", changes), admin.own("table")) == (0, stored | changes)
 
-        replace(bridge.gateway, None)
-        admin = Admin(bridge.gateway)
-        assert admin.own("table") == before
-        assert (admin.alter("table", changes), admin.own("table")) == (0, before | changes)
         stamp = admin.send("table")["lat"]
-
-        replace(bridge.gateway, program)
-        admin = Admin(bridge.gateway)
-        assert admin.own("table") == before
         assert [one.ts for one in fetch_all(admin.conn, "table", t=60)] == [1000, stamp]
 
 
 @pytest.mark.parametrize("kind", [pytest.param("any", marks=pytest.mark.release("upgrades")), *APACHE])
-@pytest.mark.protocol_0_11  # the release sends requests without the context that Iggy 0.10 requires
+@pytest.mark.protocol_0_11  # of the SDK that creates the user
 def test_a_gateway_that_cannot_store_the_cluster_id_keeps_it(program, kind):
     """Its user may not create the stream for the id. Later it gets a user who may."""
     with deployment(kind, IGGY_STREAM="other") as bridge:
@@ -182,12 +146,3 @@ def test_a_gateway_that_cannot_store_the_cluster_id_keeps_it(program, kind):
             one.settings["IGGY_USERNAME"] = ROOT_USER
             replace(one, None)
             assert observe(one.bootstrap) == before
-
-
-@pytest.mark.release("upgrades")
-@pytest.mark.parametrize("generation", GENERATIONS)
-def test_the_release_serves_stock_clients_in_front_of_our_listener(program, generation, tmp_path):
-    with deployment(generation, program=program, GROUP_INITIAL_REBALANCE_DELAY_MS=0) as bridge:
-        command = [sys.executable, "-m", "tests.clients.matrix.run", bridge.bootstrap]
-        libraries = "^(java-4.4|confluent-kafka-python|franz-go)$"
-        subprocess.run([*command, libraries], env=os.environ | {"LOGS": str(tmp_path)}, check=True)

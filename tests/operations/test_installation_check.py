@@ -18,7 +18,6 @@ from confluent_kafka.admin import AdminClient
 
 from tests import ROOT
 from tests.bridge.retries.rig import STATUS_AT
-from tests.support import releases
 from tests.support.authority import Authority, files_of
 from tests.support.bridge import Bridge
 from tests.support.compose import settings_of
@@ -144,21 +143,15 @@ def test_another_answer_to_a_part_of_a_joined_write_is_found(deploy: Deploy, joi
     assert ("IGGY_KAFKA_JOIN_IDEMPOTENT_BATCHES=false" in report.text) == (joins == "true")
 
 
-@pytest.mark.release("upgrades")
-@pytest.mark.parametrize("kind", ["0.11", "0.12"])
-def test_the_gateway_0_6_0_passes(deploy: Deploy, kind: str) -> None:
-    assert check_with_kill(deploy(kind, program=releases.program("bc2fb807"), crash_rules=True)).status == 0
-
-
-@pytest.mark.release("upgrades")
+@pytest.mark.release("packages")
 @pytest.mark.parametrize(("kind", "faults"), [("0.11", {SKIPPED}), ("0.12", {LOST, SKIPPED, COMMIT})])
-def test_an_earlier_gateway_fails_until_the_advice_is_followed(deploy: Deploy, kind: str, faults: set[str]) -> None:
-    earlier = {"program": releases.program("eb1382ec"), "crash_rules": True}
-    report = check_with_kill(deploy(kind, **earlier))
+def test_weak_settings_fail_until_the_advice_is_followed(deploy: Deploy, kind: str, faults: set[str]) -> None:
+    weak = {"TOPIC_DURABILITY": "replicated", "FETCH_BELOW_START": "error", "crash_rules": True}
+    report = check_with_kill(deploy(kind, **weak))
     assert faults <= report.failures
 
     advice = dict(re.findall(r"IGGY_KAFKA_(\w+)=(\w+)", report.text))
-    assert check_with_kill(deploy(kind, **earlier, **advice)).status == 0
+    assert check_with_kill(deploy(kind, **weak | advice)).status == 0
 
 
 @pytest.mark.apache

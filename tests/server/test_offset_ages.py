@@ -5,7 +5,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.support import releases
 from tests.support.asks import commit, commits, connect, done
 from tests.support.joins import join_classic
 from tests.support.kwire import mktopic
@@ -32,10 +31,9 @@ class AgingServer(Server):
     def pass_days(self, days):
         os.truncate(self.clock, self.clock.stat().st_size + round(days * 24 * 60))
 
-    def restart(self, days_down=0, program=None):
+    def restart(self, days_down=0):
         assert self.stop() == 0
         self.pass_days(days_down)
-        self.program = program
         self.start()
         self.groups()
 
@@ -121,25 +119,14 @@ def test_an_evicted_group_keeps_its_offsets_and_those_of_no_other_group(server):
     assert server.groups_after(2) == ["evicted"]
 
 
-def lose_members(server):
+def test_ages_begin_again_if_a_group_may_have_had_members(server):
+    server.commit("used")
+    server.pass_days(6)
+    server.restart()
     server.join("used")
     server.kill()
     Path(server.data, "members.boot").write_bytes(b"12345678")  # as after a power cut
     server.start()
-
-
-def roll_back(server):
-    server.restart(program=releases.program("8c11f9c"))
-    server.join("used", leaves=True)
-    server.restart()
-
-
-@pytest.mark.parametrize("event", [lose_members, pytest.param(roll_back, marks=pytest.mark.release("upgrades"))])
-def test_ages_begin_again_if_a_group_may_have_had_members(server, event):
-    server.commit("used")
-    server.pass_days(6)
-    server.restart()
-    event(server)
 
     # No offset can expire on these days, so no event marks the end of a check.
     for _ in range(6):

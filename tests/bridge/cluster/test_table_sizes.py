@@ -33,9 +33,8 @@ def plain(kind, **settings):
     return deployment(kind, gateways=0, **{"CLUSTER": "off"} | settings)
 
 
-def start(gateways, node, program=None):
-    gateways.add(node).program = program
-    gateways[node].start()
+def start(gateways, node):
+    gateways.add(node).start()
     return gateways.cleanup.enter_context(gateways.connect(node))
 
 
@@ -118,10 +117,12 @@ def long_list(number):
 class Workload:
     """Rows that are written once, and over 14 MiB of changes of others, in each of the two topics."""
 
-    def __init__(self, conn):
+    def __init__(self):
         prefix = "x" * 12_000  # makes each commit large
         self.idle, self.gone = f"{prefix}idle", f"{prefix}gone"
         self.busy = [f"{prefix}busy-{n}" for n in range(4)]
+
+    def begin(self, conn):
         assert mktopic(conn, "t", 2) == mktopic(conn, "idle", 1, {"segment.ms": "77"}) == 0
         wait_until(lambda: try_commit(conn, self.idle, "t", 7)["err"] == 0)
         commit(conn, self.gone, "t", 8)
@@ -150,7 +151,8 @@ def wait_for_trims(gateways):
 def test_two_gateways_trim_both_topics_and_keep_every_row(kind):
     with plain(kind) as gateways:
         one, two, idle = (start(gateways, node) for node in (1, 2, 3))
-        work = Workload(idle)
+        work = Workload()
+        work.begin(idle)
         work.run([one, two])
         wait_for_trims(gateways)
 
@@ -197,35 +199,12 @@ def test_small_requests_trim_the_offsets_and_a_gateway_that_may_only_read_follow
 
 
 @pytest.mark.release("upgrades")
-@pytest.mark.parametrize("kind", ["0.11", "0.12"])
-def test_gateways_of_the_last_release_read_trimmed_topics(kind):
-    released = releases.program("2d23a3d")
-    with plain(kind) as gateways:
-        new = start(gateways, 1)
-        work = Workload(new)
-        old = start(gateways, 2, released)
-        commit(old, LONG_ID + "old", "t", 9)
-        assert commits(old, work.idle) == {("t", 0): 7}
-
-        work.run([new])
-        wait_for_trims(gateways)
-        for conn in (old, start(gateways, 3, released)):
-            work.check(conn)
-            assert commits(conn, LONG_ID + "old") == {("t", 0): 9}
-        assert "not from this gateway" not in gateways[2].log() + gateways[3].log()
-
-
-@pytest.mark.release("upgrades")
-def test_a_start_skips_most_of_the_topics_that_the_last_release_has_created():
-    with plain("0.11") as gateways:
-        old = start(gateways, 1, releases.program("2d23a3d"))
-        work = Workload(old)
-        work.run([old])
-        gateways.stop(1)
-
-        new = start(gateways, 2)
-        work.check(new)
-        work.run([new])
+def test_a_start_skips_most_of_the_topics_that_0_2_0_has_created(tmp_path):
+    work = Workload()
+    with plain("0.11", folder=releases.unpack("untrimmed-tables-0.2.0", tmp_path)) as gateways:
+        conn = start(gateways, 1)
+        work.check(conn)
+        work.run([conn])
         assert start_bytes(gateways, work.check) <= START_MAX
 
 

@@ -1,12 +1,9 @@
-"""A rolling upgrade from an earlier release under load, and the way back: old and new gateways run side by side.
+"""A rolling upgrade from the last release under load, and the way back: old and new gateways run side by side.
 
 Kafka's VerifiableProducer and VerifiableConsumer, and librdkafka, work all the time. After each step, every
 gateway takes many commits and changes of settings, and all gateways must show them.
 
-Release 2d23a3d creates the topics of offsets and settings with Iggy's large segments. If the current program has
-created them, the new gateways get work until they have deleted the oldest segments. They do that only while no
-old gateway writes to the topic: so first beside idle old gateways, and again before the way back.
-Later releases create small segments themselves, and their writes do not prevent their deletion.
+The new gateways also get work until they have deleted the oldest segments of the topics of offsets and settings.
 """
 
 import contextlib
@@ -19,7 +16,7 @@ import pytest
 
 from tests.support import releases, wire
 from tests.support.application import PATIENCE, PROTOCOLS, flow
-from tests.support.asks import TOPIC_RESOURCE, cluster_id, setting, try_commit
+from tests.support.asks import TOPIC_RESOURCE, cluster_id, setting
 from tests.support.deployment import deployment
 from tests.support.kwire import mktopic, pparts
 from tests.support.ledger import AT_LEAST_ONCE, REREAD, Ledger
@@ -31,7 +28,6 @@ from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.spread
 
-RELEASES, UNTRIMMED_RELEASE = ("efc60b8c", "18bf62dd", "bc2fb807", "eb1382ec", "505e5669", "8c11f9c"), "2d23a3d"
 COMMITS = 40  # for each gateway, after each step
 CHANGES = 40  # for each gateway, after each step
 KINDS = [
@@ -138,15 +134,6 @@ class Books:
         self._on_all(self._check)
 
 
-def create_tables(gateways):
-    """With the current program, which then ends."""
-    with gateways.add(1, program=None, CLUSTER="off"), gateways.connect(1) as conn:
-        assert mktopic(conn, "first") == 0
-        change = {"type": TOPIC_RESOURCE, "name": "first", "configs": [BALLAST]}
-        wait_until(lambda: conn.rq("IncrementalAlterConfigs", 1, {"res": [change]})["res"][0]["err"] == 0)
-        wait_until(lambda: try_commit(conn, LONG, "first", 0)["err"] == 0)
-
-
 def start_clients(stack, gateways, name, bootstrap, tolerated):
     with gateways.connect(1) as conn:
         assert not any(mktopic(conn, f"{kind}-{name}", PARTITIONS) for kind in ("verifiable", "librdkafka"))
@@ -161,12 +148,10 @@ def start_clients(stack, gateways, name, bootstrap, tolerated):
     return clients
 
 
-@pytest.mark.parametrize(("release", "tables"), [*((one, "old") for one in (*RELEASES, UNTRIMMED_RELEASE)), (UNTRIMMED_RELEASE, "new")])
 @pytest.mark.parametrize("cluster", ["on", "off"])
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kind, cluster, release, tables, tmp_path):
-    old, is_cluster = releases.program(release), cluster == "on"
-    has_small_segments = tables == "new" or release != UNTRIMMED_RELEASE
+def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kind, cluster, tmp_path):
+    old, is_cluster = releases.last_program(), cluster == "on"
     gateways = deployment(kind, tmp_path, gateways=0, program=old, CLUSTER=cluster, GROUP_INITIAL_REBALANCE_DELAY_MS=0)
 
     def settle():
@@ -177,8 +162,6 @@ def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kin
             gateways.settle()
 
     with gateways, contextlib.ExitStack() as stack:
-        if tables == "new":
-            create_tables(gateways)
         for node in (1, 2, 3) if is_cluster else (1, 2):
             gateways.add(node)
             if not is_cluster:
@@ -209,10 +192,8 @@ def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kin
             gateways.restart(node)
             work(f"after the {step} of gateway {node}")
 
-            if has_small_segments and program is None and node in (1, len(gateways.nodes)):
-                # The stock clients of old gateways write to __kafka_offsets, or their mirror does.
-                has_old_writer = release == UNTRIMMED_RELEASE and node == 1 and (is_cluster or kind != "cluster")
-                for table in [SETTINGS] if has_old_writer else [SETTINGS, OFFSETS]:
+            if program is None and node in (1, len(gateways.nodes)):
+                for table in SETTINGS, OFFSETS:
                     books.fill(table)
                 work("after the deletion of segments")
 

@@ -8,8 +8,7 @@ import random
 import pytest
 
 from tests.bridge.retries.rig import Producer, StandinRig, numbered, started
-from tests.support import effort, releases
-from tests.support.application import read_log
+from tests.support import effort
 from tests.support.kwire import perr
 from tests.support.wait import wait_until
 
@@ -229,24 +228,3 @@ def test_a_random_history_stores_each_batch_once_and_in_order(rig):
             assert producer.at(node).deliver_all(sequences) == list(sequences), steps[-20:]
 
     assert rig.stored() == numbered(end)
-
-
-@pytest.mark.release("upgrades")
-@pytest.mark.parametrize("mode", ["off", "on"])
-def test_a_gateway_of_0_7_0_beside_this_one_acknowledges_nothing_false(mode):
-    """That gateway passes Iggy's refusal on, and its client continues with a new epoch."""
-    with started("node", 2, mode, between=None) as gateways:
-        gateways[2].program = releases.program("18bf62dd")
-        with StandinRig(gateways) as rig:
-            producer = Producer(rig, 2)
-            deliver(producer, (2, 0), (1, 1), (2, 2))
-            rig.standin.forget_producers()
-            deliver(producer, (1, 2), (1, 3), (1, 4))
-
-            producer.at(2).send(5)
-            assert perr(producer.conn.response())["err"] == UNKNOWN_PRODUCER_ID
-            for node, sequence in (2, 0), (1, 1), (2, 2):
-                assert producer.at(node).deliver(sequence, [b"%d" % (5 + sequence)], epoch=1)["base"] == 5 + sequence
-
-            assert rig.stored() == numbered(8)
-            assert [value for _, value in read_log(gateways[2].bootstrap, rig.topic, 0, 8)] == numbered(8)

@@ -23,10 +23,10 @@ SYNC_SECONDS = 0.02
 
 
 class SlowDisk(Relay):
-    """Delays the reply to each write. With confirms_parts, it confirms a refused sequence, as our listener of 0.6.0."""
+    """Delays the reply to each write. With confirms_parts, it confirms a refused sequence without an offset."""
 
     def __init__(self, target):
-        self.sends, self.polls, self.confirms_parts, self.confirmation = 0, 0, False, b""
+        self.sends, self.polls, self.confirms_parts = 0, 0, False
         super().__init__([target], self._replies, self._requests)
 
     def _requests(self, source):
@@ -41,10 +41,9 @@ class SlowDisk(Relay):
         for frame in map(bytearray, _frames(source)):
             if frame[REPLY_OPERATION_AT] == SEND:
                 time.sleep(SYNC_SECONDS)
-                self.confirmation = self.confirmation or frame[HEADER:]
 
             if self.confirms_parts and struct.unpack_from("<I", frame, STATUS_AT) == (IGGYS_OUT_OF_ORDER,):
-                frame[HEADER:] = self.confirmation[:-8] + b"\xff" * 8
+                frame[HEADER:] = bytes(4)  # no confirmations
                 struct.pack_into("<I", frame, SIZE_AT, len(frame))
                 struct.pack_into("<I", frame, STATUS_AT, 0)
             yield frame
@@ -85,7 +84,7 @@ def write_until_joined(gateways):
     raise AssertionError("no batches were joined")
 
 
-@pytest.mark.parametrize("confirms_parts", [False, True], ids=["refusal", "former-confirmation"])
+@pytest.mark.parametrize("confirms_parts", [False, True], ids=["refusal", "no-offset"])
 def test_retries_of_joined_batches_get_their_offsets_behind_much_data_and_a_kill(confirms_parts):
     with started() as gateways:
         gateways.proxy.confirms_parts, polls = confirms_parts, gateways.proxy.polls

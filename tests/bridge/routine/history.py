@@ -13,7 +13,6 @@ from tests.bridge.routine import old_data
 from tests.bridge.routine.observer import Observer, lengthen_logs
 from tests.bridge.routine.progress import ClientRelays, IggyRelay, Progress
 from tests.bridge.routine.timeline import Timeline
-from tests.support import releases
 from tests.support.application import PATIENCE, flow
 from tests.support.deployment import deployment
 from tests.support.kafka_cluster import KafkaCluster
@@ -29,8 +28,6 @@ PAUSE_SECONDS = 0.005  # between two records of a client, so at 20 ms a write is
 DOWN_SECONDS_MAX = 3
 UNKNOWN_PRODUCER_ID = 59
 WITH_CRASH_RULES = ("0.11", "0.12", "node")
-LAST_RELEASE = "efc60b8c"  # 0.8.0
-RELEASE_WITHOUT_JOINS = "bc2fb807"  # 0.6.0
 BRIEF_PAUSE_SECONDS_MAX = 8  # the longer ones cause a takeover
 QUEUEING_SECONDS = 0.1  # with responses so late, several batches of each partition wait
 RECOVERY_SECONDS = 8 * QUEUEING_SECONDS  # for the search after a refusal, and the first writes behind it
@@ -188,14 +185,8 @@ class Gateway:
             time.sleep(self.chance.uniform(0, 5 * QUEUEING_SECONDS))  # for those of other producers
             yield
 
-    def kill_gateway_in_join(self, _go_on, program=None):
-        gateway = self.choose_gateway()
-        with self._in_join():
-            gateway.kill()
-
-        self.stay_down()
-        gateway.program = program
-        gateway.start()
+    def kill_gateway_in_join(self, _go_on):
+        self._kill_gateway_during(self._in_join())
 
     def pause_gateway_in_join(self, _go_on):
         gateway = self.choose_gateway()
@@ -210,16 +201,6 @@ class Gateway:
         self.servers.cluster.hang(0, failover=False)
         time.sleep(self.chance.uniform(0, BRIEF_PAUSE_SECONDS_MAX))
         self.servers.cluster.start(0)
-
-    def roll_back_and_upgrade(self, go_on):
-        programs = releases.program(RELEASE_WITHOUT_JOINS), None
-        with self._queueing():
-            self.servers.proxy.joins.wait()
-            for program, gateway in itertools.product(programs, self.servers.brokers):
-                self._replace(gateway, program, go_on)
-
-    def kill_and_roll_back(self, go_on):
-        self.kill_gateway_in_join(go_on, releases.program(RELEASE_WITHOUT_JOINS))
 
     # ---- forgotten producers: on the stand-in, behind the relay ----
 
@@ -298,25 +279,6 @@ class Cluster(Gateway):
         go_on()
         self.servers.stop(EXTRA)
         del self.servers.nodes[EXTRA]
-
-    def kill_beside_old_gateway(self, go_on):
-        joins = self.servers.proxy.joins
-        old, *others = self.chance.sample(self.servers.brokers, len(self.servers.brokers))
-        with self._queueing():
-            self._replace(old, releases.program(RELEASE_WITHOUT_JOINS), go_on)
-            before = joins.count()
-            for gateway in others:
-                gateway.kill()
-                go_on()
-                gateway.start()
-                go_on()
-            assert joins.count() == before, "writes were joined beside a gateway that cannot find their retries"
-
-            assert old.stop() == 0
-            joins.wait()
-
-        old.program = None
-        old.start()
 
 
 class Control(Gateway):
@@ -399,10 +361,9 @@ def servers_of(kind, folder, is_cluster, relay, program):
 
 
 def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=CLIENTS, only=(), has_short_pages=False,
-         has_near_clients=False, listener=None, loads=None, program=None, is_observed=False):
+         loads=None, program=None, is_observed=False):
     """So many events. kind: a single Iggy server that Bridge knows, "embedded" or "kafka". only: the names of the
     events, instead of all short ones. round_trip_ms: of the relays of progress.py; with 0 there are none.
-    has_near_clients: only Iggy has a relay. listener: the program that serves as Iggy.
     loads: for start_client, by the name of a client. program: that of the gateways at first.
     is_observed: an Observer runs, and a gateway must meet a replay. Returns the stopped servers."""
     timeline = Timeline(folder)
@@ -411,12 +372,9 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
     progress, seconds = Progress(), round_trip_ms / 1000
     relay = (lambda address: IggyRelay(address, seconds, progress, has_short_pages)) if seconds else None
     servers, make = servers_of(kind, folder, is_cluster, relay, program)
-    if listener:
-        servers.server.program = listener
 
     with servers, contextlib.ExitStack() as stack:
-        client_seconds = 0 if has_near_clients else seconds
-        relays = stack.enter_context(contextlib.closing(ClientRelays(servers.bootstrap, client_seconds, progress)))
+        relays = stack.enter_context(contextlib.closing(ClientRelays(servers.bootstrap, seconds, progress)))
         run, bootstrap = make(servers, relays, chance, timeline.note), servers.bootstrap
         events = [getattr(run, name) for name in only] or run.events
         create_topics(run, names)
@@ -442,8 +400,7 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
                 flow(clients, f"after {dict(counts)}")
 
         go_on()
-        if not program:  # with protocol 0.11, release 0.6.0 reads them all
-            check_first_reads(servers, len(names))
+        check_first_reads(servers, len(names))
         if is_observed:
             run.observer = stack.enter_context(Observer(servers, clients, timeline.note))
         for event, _ in zip(deck(chance, events), range(count), strict=False):
@@ -462,5 +419,5 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
         assert UNKNOWN_PRODUCER_ID not in progress.produce_errors, "Java and franz-go would hide this error"
         for what in ("ends", "commits", "replays met") if is_observed else ():
             assert run.observer.counts[what], f"no {what} were observed"
-        assert not client_seconds or progress.highest["Produce"], "the relays have counted nothing"
+        assert not seconds or progress.highest["Produce"], "the relays have counted nothing"
     return servers

@@ -7,15 +7,13 @@ import threading
 
 from tests.support.application import PATIENCE
 from tests.support.faults import HEADER
-from tests.support.wait import wait_until
 
 OUT_OF_ORDER, UNKNOWN_PRODUCER = 92, 94
-NO_OFFSET = b"\xff" * 8  # our listener of 0.6.0 confirms with this offset where Iggy refuses
 IS_LAST = 1 << 31  # in a message's id (docs/internals/MAPPING.md)
 
 
 def batches_of(send):
-    """(producer, sequence number) of each Kafka batch in a request. Without a stamp, or from 0.6.0, there is none."""
+    """(producer, sequence number) of each Kafka batch in a request. Without a stamp there is none."""
     start = HEADER + 4 + struct.unpack_from("<I", send, HEADER)[0]
     batches, at = [], start + HEADER
     while send[start + 52] and at < len(send):
@@ -42,8 +40,8 @@ class JoinedWrites:
         batches = batches_of(send)
         (producer,) = struct.unpack_from("<Q", send, HEADER + 60 + struct.unpack_from("<I", send, HEADER)[0])
         (status,) = struct.unpack_from("<I", reply, 216)
-        is_refused = status == OUT_OF_ORDER or reply.endswith(NO_OFFSET)
-        is_joined = len(batches) > 1 and not status and not is_refused
+        is_refused = status == OUT_OF_ORDER
+        is_joined = len(batches) > 1 and not status
 
         with self.lock:
             self.unknown_count += status == UNKNOWN_PRODUCER
@@ -56,14 +54,6 @@ class JoinedWrites:
         if is_joined and not self.flows.is_set():
             self.holds.set()
             self.flows.wait()
-
-    def count(self):
-        with self.lock:
-            return self.joined.total()
-
-    def wait(self):
-        before = self.count()
-        wait_until(lambda: self.count() > before, "a joined write", PATIENCE)
 
     @contextlib.contextmanager
     def held(self):

@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from tests.bridge.routine.history import LAST_RELEASE, LONG_EVENTS, play
+from tests.bridge.routine.history import LONG_EVENTS, play
 from tests.support import effort, releases
 
 pytestmark = [pytest.mark.slow, pytest.mark.spread, pytest.mark.needs("steady")]
@@ -75,5 +75,5 @@ def test_many_events(kind, count, gateways, round_trip_ms, tmp_path):
 @pytest.mark.parametrize("kind", ["0.11", "node"])  # the stand-in has protocol 0.12
 def test_a_rolling_upgrade_and_the_rollback_harm_no_record(kind, gateways, tmp_path):
     """The last release writes the old records and their commits."""
-    setting = {"is_cluster": gateways == "cluster", "round_trip_ms": 20, "program": releases.program(LAST_RELEASE)}
+    setting = {"is_cluster": gateways == "cluster", "round_trip_ms": 20, "program": releases.last_program()}
     play(kind, tmp_path, effort.seed(), 1, names=IDEMPOTENT_CLIENTS, only=["upgrade_and_roll_back"], **setting)

@@ -2,10 +2,9 @@
 
 import pytest
 
-from tests.bridge.routine.history import RELEASE_WITHOUT_JOINS, play
-from tests.support import effort, releases
+from tests.bridge.routine.history import play
+from tests.support import effort
 from tests.support.gated import one_in
-from tests.support.ledger import DOUBLED
 
 pytestmark = [pytest.mark.slow, pytest.mark.spread, pytest.mark.needs("steady")]
 
@@ -20,10 +19,10 @@ HALVES = [(gateways, half) for gateways in ("cluster", "single") for half in (0,
 LIBRDKAFKA_LOADS = {"single": (1, 0.06), "cluster": (3, 0.02)}
 
 
-def joins_of(folder, seed, events, count, gateways="single", kind="node", names=CLIENTS, **options):
-    options |= {"is_cluster": gateways == "cluster", "round_trip_ms": 20}
+def joins_of(folder, seed, events, count, gateways="single", names=CLIENTS):
+    options = {"is_cluster": gateways == "cluster", "round_trip_ms": 20}
     options["loads"] = {"librdkafka-idempotent": LIBRDKAFKA_LOADS[gateways]}
-    joins = play(kind, folder, seed, count, names=names, only=events, **options).proxy.joins
+    joins = play("node", folder, seed, count, names=names, only=events, **options).proxy.joins
     print(joins)
     return joins
 
@@ -48,28 +47,3 @@ def test_kills_of_the_gateway_harm_no_record_of_a_forgotten_producer(tmp_path):
 def test_many_kills_and_pauses_harm_no_record_of_forgotten_producers(gateways, half, tmp_path):
     joins = joins_of(tmp_path, effort.seed() + half, FORGETTING_KILLS + FORGETTING_PAUSES, 25, gateways)
     assert joins.unknown_count >= 25
-
-
-@pytest.mark.release("upgrades")
-def test_kills_harm_no_record_on_a_listener_that_confirms_a_part_of_a_write(tmp_path):
-    listener = releases.program(RELEASE_WITHOUT_JOINS)
-    assert joins_of(tmp_path, effort.seed(), KILLS, 6, kind="0.12", listener=listener).refused
-
-
-@pytest.mark.release("upgrades")
-@pytest.mark.parametrize("clients", ["near", "distant"])  # a relay hides the reset of a connection
-@pytest.mark.parametrize(("gateways", "count"), [("single", 5), ("cluster", 1)])
-def test_a_graceful_rollback_stores_nothing_twice(gateways, count, clients, tmp_path):
-    joins_of(tmp_path, effort.seed(), ["roll_back_and_upgrade"], count, gateways, has_near_clients=clients == "near")
-
-
-@pytest.mark.release("upgrades")
-def test_nothing_is_joined_until_an_old_gateway_has_left(tmp_path):
-    joins_of(tmp_path, effort.seed(), ["kill_beside_old_gateway"], 1, "cluster")
-
-
-@pytest.mark.release("upgrades")
-def test_a_rollback_after_a_kill_stores_records_twice(tmp_path):
-    """A remaining case of docs/internals/RETRIES.md, and the control of this file."""
-    with pytest.raises(AssertionError, match=DOUBLED):
-        joins_of(tmp_path, effort.seed(), ["kill_and_roll_back"], 1, names=["franz-go"])

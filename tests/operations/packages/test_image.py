@@ -34,23 +34,9 @@ def read(container, address="127.0.0.1:9092"):
     return container.ready().execute(f"kcat -b {address} -C -t orders -qe -c1")
 
 
-# Users have copied this from the manual of 0.7.0.
-OLD_RESTORE = """
-mkdir /tmp/backup
-tar -xC /tmp/backup
-iggy-gateway-kafka verify --data-dir=/tmp/backup
-cd "${IGGY_KAFKA_DATA_DIR:?}"
-touch lock                     # fails if the files have another owner
-flock --verbose -n lock true   # fails if the broker still runs
-find . -mindepth 1 -maxdepth 1 ! -name lost+found ! -name kafka-variables -exec rm -r {} +
-cp -r /tmp/backup/. .
-sync -f .
-"""
-
-
-def restore_command(script=None):
+def restore_command():
     section = (ROOT / "docs/OPERATING.md").read_text().partition("### Restore a container")[2]
-    return ["sh", "-ec", "exec < /opt/kafka/backup.tar" + (script or re.search("sh -ec '(.*?)'", section, re.S)[1])]
+    return ["sh", "-ec", "exec < /opt/kafka/backup.tar" + re.search("sh -ec '(.*?)'", section, re.S)[1]]
 
 
 def test_at_most_two_of_thirty_public_services_need_more_than_the_name():
@@ -254,10 +240,9 @@ def test_a_wrong_setting_marks_no_directory(start, tmp_path):
     assert not any((tmp_path / "own").iterdir())
 
 
-@pytest.mark.parametrize("script", [None, pytest.param(OLD_RESTORE, marks=pytest.mark.release("upgrades"))], ids=["now", "0.7.0"])
 @pytest.mark.parametrize("volume", [VOLUME, OWN_VOLUME])
-def test_the_manuals_restore_works_in_the_same_volume_and_in_a_new_one(start, tmp_path, volume, script):
-    restore = restore_command(script)
+def test_the_manuals_restore_works_in_the_same_volume_and_in_a_new_one(start, tmp_path, volume):
+    restore = restore_command()
     same, new = ({"environment": NODE, "volumes": [name, "backups:/opt/kafka"]} for name in (volume, f"new-{volume}"))
 
     kafka = write(start(**same))
@@ -444,10 +429,6 @@ def test_a_restore_into_a_new_volume_keeps_sasl(start):
 
 
 def test_a_restore_beside_kafkas_files_is_refused(start, tmp_path):
-    start(environment=NODE, volumes=[VOLUME]).ready().remove()
-    (tmp_path / "records/meta.properties").touch()
-    assert "files of Apache Kafka" in start(environment=NODE, volumes=[VOLUME], command=restore_command(OLD_RESTORE)).ends(2)
-
     (tmp_path / "kafkas").mkdir()
     (tmp_path / "kafkas/meta.properties").touch()
     assert "files of Apache Kafka" in start(environment=NODE, volumes=[f"kafkas:{DATA}"], command=["restore", "/tmp"]).ends(2)

@@ -8,16 +8,15 @@ import pytest
 from tests import ROOT
 from tests.operations.packages.chart_values import EMBEDDED, FORMS, IGGY
 from tests.operations.systems.control_plane import control_plane
-from tests.support.gated import one_in
 from tests.support.manual import commands_under, recipe
 from tests.support.network import Network
+from tests.support.releases import LAST_RELEASE
 from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.release("packages"), pytest.mark.root, pytest.mark.build(None)]
 
 PAGE = "docs/KUBERNETES.md"
 CHART = "contrib/helm/iggy-gateway-kafka"
-RELEASES = ["505e5669", "eb1382ec", "bc2fb807", "18bf62dd", "efc60b8c"]  # those with a chart, the newest last
 
 
 @pytest.fixture(scope="module")
@@ -119,28 +118,17 @@ def test_the_usual_values_reach_pods_and_services(cluster):
 
 @pytest.mark.parametrize("values", [EMBEDDED, IGGY | {"external": {"domain": "kafka.example", "insecure": True}}], ids=["embedded", "iggy"])
 @pytest.mark.parametrize("option", ["--reuse-values", "--reset-values"])
-@pytest.mark.parametrize("release", one_in("packages", RELEASES[-1], RELEASES, pytest.mark.release("systems")))
-def test_an_upgrade_of_the_released_chart_makes_only_the_known_changes_and_can_be_rolled_back(cluster, values, option, release):
-    def state(*additions):
-        """Without these variables, volumes and mounts, which the pod must have."""
-        template, found = template_of(cluster), set()
-        container = template["spec"]["containers"][0]
-        for owner, key in (container, "env"), (container, "volumeMounts"), (template["spec"], "volumes"):
-            found |= {one["name"] for one in owner.get(key, [])}
-            owner[key] = [one for one in owner.get(key, []) if one["name"] not in additions]
-        assert found >= set(additions)
-
+def test_an_upgrade_of_the_released_chart_changes_only_the_image_and_can_be_rolled_back(cluster, values, option):
+    def state():
         services = {name: service["spec"] for name, service in cluster.get("services").items()}
-        return json.dumps([template, services], sort_keys=True)
+        return json.dumps([template_of(cluster), services], sort_keys=True)
 
-    cluster.run(f"git -C '{ROOT}' archive --prefix=released/ {release} contrib/helm | tar -x")
+    cluster.run(f"git -C '{ROOT}' archive --prefix=released/ {LAST_RELEASE} contrib/helm | tar -x")
     helm(cluster, f"install kafka released/{CHART}", values | {"image": {"repository": "gateway", "tag": "old"}})
     before = state()
 
     helm(cluster, f"upgrade kafka {CHART} {option}", values | {"image": {"repository": "gateway", "tag": "new"}})
-    password_file = [] if values is EMBEDDED else ["CHART_IGGY_PASSWORD_FILE", "chart-iggy-password"]
-    additions = ["CHART_POD_IPS", *password_file] if release in ("505e5669", "eb1382ec") else []
-    assert state(*additions) == before.replace("gateway:old", "gateway:new") != before
+    assert state() == before.replace("gateway:old", "gateway:new") != before
     cluster.run("helm rollback kafka")
     assert state() == before
 
@@ -149,9 +137,8 @@ def test_an_upgrade_of_the_released_chart_makes_only_the_known_changes_and_can_b
     assert template_of(cluster)["spec"]["securityContext"] == context | {"runAsUser": 1234}
 
 
-@pytest.mark.parametrize("release", one_in("packages", RELEASES[-1], ["8c11f9c", *RELEASES], pytest.mark.release("systems")))
-def test_the_manifests_apply_over_those_of_a_release(cluster, release):
-    cluster.run(f"git -C '{ROOT}' show {release}:contrib/kubernetes.yaml | kubectl apply -f -")
+def test_the_manifests_apply_over_those_of_the_last_release(cluster):
+    cluster.run(f"git -C '{ROOT}' show {LAST_RELEASE}:contrib/kubernetes.yaml | kubectl apply -f -")
     pods_of(cluster, 3)
     cluster.run("kubectl apply --validate=strict -f contrib/kubernetes.yaml")
 

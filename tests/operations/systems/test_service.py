@@ -48,13 +48,13 @@ def machine(tmp_path_factory):
     subprocess.run([ROOT / "tools/make_deb", "-B", folder / "package"], check=True)
     (package,) = folder.glob("package/*.deb")
 
-    # 0.1.0 had no package, so its program goes into a copy of this one, with a library that Debian 13 lacks.
+    # The last release's program goes into a copy of this package, with a library that Debian 13 lacks.
     old = folder / "old"
     subprocess.run(["dpkg-deb", "--raw-extract", package, old], check=True)
-    shutil.copy(releases.program("9b780aa"), old / f"usr/bin/{NAME}")
+    shutil.copy(releases.last_program(), old / f"usr/bin/{NAME}")
     subprocess.run(["install", "-Dt", old / "usr/lib", "/usr/lib/x86_64-linux-gnu/libre2.so.9"], check=True)
     (old / "DEBIAN/md5sums").unlink()
-    subprocess.run(["sed", "-i", "s/^Version: .*/Version: 0.1.0/; /^#/d", old / "DEBIAN/control", f"{old}{CONFIG}"], check=True)
+    subprocess.run(["sed", "-i", "s/^Version: .*/Version: 0/; /^#/d", old / "DEBIAN/control", f"{old}{CONFIG}"], check=True)
     subprocess.run(["dpkg-deb", "-Znone", "--build", old, folder / "old.deb"], check=True)
 
     with running_guest(folder, {package.name: package, "old.deb": folder / "old.deb"}) as guest:
@@ -140,7 +140,6 @@ def test_an_upgrade_keeps_records_commits_settings_and_a_disabled_service(guest)
     guest.run("dpkg --install /inputs/old.deb")
     edited = guest.run(f"systemctl disable {NAME}; echo 'node_id = 7' >> {CONFIG}; cat {CONFIG}").stdout
     assert guest.run(f"echo first | {WRITE}; {READ}; echo second | {WRITE}").stdout == "first\n", log_of(guest)
-    assert "version=0.1.0" in log_of(guest)
 
     guest.run(f"echo | dpkg --install /inputs/{NAME}_*.deb")  # the default answer to the question about the settings
     assert guest.run(f"cat {CONFIG}").stdout == edited
@@ -148,7 +147,6 @@ def test_an_upgrade_keeps_records_commits_settings_and_a_disabled_service(guest)
 
     assert guest.run(READ).stdout == "second\n"
     assert "broker 7 at" in guest.run("kcat -b 127.0.0.1:9093 -L").stdout
-    assert "converted the data folder" in log_of(guest)
 
 
 def test_kills_of_the_machine_lose_no_acknowledged_record(guest):

@@ -25,10 +25,13 @@ def connected(server):
 
 
 class Topic:
-    """A new topic. Options are texts or numbers of 64 bits."""
+    """A new topic, unless it `exists`. Options are texts or numbers of 64 bits."""
 
-    def __init__(self, client, stream, topic, partitions=1, **options):
+    def __init__(self, client, stream, topic, partitions=1, *, exists=False, **options):
         self.client, self.names, self.place = client, (stream, topic), ident(stream) + ident(topic)
+        if exists:
+            return
+
         if not client.read(GET_STREAM, ident(stream)):
             client.call(CREATE_STREAM, name(stream))
 

@@ -62,22 +62,12 @@ def test_a_poll_by_time_begins_at_the_first_message_that_is_late_enough(deployed
     check_polls_by_time(topic)
 
 
-@pytest.mark.release("upgrades")
-def test_a_poll_by_time_is_right_in_a_log_that_releases_have_written_in_turn(deploy):  # L-44
-    server, dice = deploy("embedded", iggy=True, SEGMENT_BYTES=1 << 20), random.Random(2)
-    value = b"x" * 20_000  # so each turn seals a segment
+def test_a_poll_by_time_is_right_in_a_log_that_releases_have_written_in_turn(deploy, tmp_path):  # L-44
+    data = releases.unpack("mixed-times-0.7.0", tmp_path / "sample") / "data"
+    server = deploy("embedded", data=str(data), iggy=True, SEGMENT_BYTES=1 << 20)
     with connected(server) as client:
-        topic = Topic(client, "kafka", "orders")
-        fill(server, topic, dice, 0, value)
-
-    for program in (releases.program("18bf62dd"), None):
-        assert server.stop() == 0
-        server.program = program
-        server.start()
-        with connected(server) as topic.client:
-            fill(server, topic, dice, 0.5, value)
-
-    with connected(server) as topic.client:
+        topic = Topic(client, "kafka", "orders", exists=True)
+        fill(server, topic, random.Random(2), 0.5, b"x" * 20_000)  # so it seals a segment
         assert len(topic.offsets()) == 240
         check_polls_by_time(topic)
 

@@ -1,12 +1,9 @@
 """Defaults for all topics on the embedded log, and compacted topics of a release that did not compact."""
 
 import subprocess
-import tarfile
-from pathlib import Path
 
 import pytest
 
-from tests import TESTS
 from tests.server.settings import settings_calls as calls
 from tests.server.settings.settings_calls import CLUSTER, TOPIC
 from tests.support import releases
@@ -94,24 +91,8 @@ def test_a_default_policy_compacts_a_topic_that_nobody_writes_to():
         wait_for_compaction(conn, "quiet")
 
 
-def released_folder(origin, parent):
-    """A folder with the topic "compacted", and the number of its updates."""
-    if origin == "sample":
-        with tarfile.open(Path(TESTS, "storage/promises", "folders", "9b780aa.tar.xz")) as archive:
-            archive.extractall(parent)
-        return parent / "stopped", 0
-
-    program = releases.program("9b780aa")
-    with deployment("embedded", data=str(parent / "data"), program=program, ACCEPT_COMPACT="true") as old:
-        conn = connect(old)
-        done(calls.create(conn, "compacted", {"cleanup.policy": "compact", "segment.ms": "1"}))
-        update(conn, "compacted")
-    return parent / "data", UPDATES
-
-
-@pytest.mark.parametrize("origin", ["sample", pytest.param("program", marks=pytest.mark.release("upgrades"))])
-def test_a_compacted_topic_of_the_release_keeps_all_records_until_its_policy_is_set(origin, tmp_path):  # D9-21
-    (data, stored), topic = released_folder(origin, tmp_path), (TOPIC, "compacted")
+def test_a_compacted_topic_of_0_1_0_keeps_all_records_until_its_policy_is_set(tmp_path):  # D9-21
+    data, topic = releases.unpack("compacted-log-0.1.0", tmp_path) / "data", (TOPIC, "compacted")
     with deployment("embedded", data=str(data), TOPIC_DEFAULTS=EAGER) as server:
         (line,) = [line for line in server.log().splitlines() if KEPT_LINE in line]
         assert "topics=compacted " in line and "iggy-gateway-kafka configs" in line
@@ -127,7 +108,7 @@ def test_a_compacted_topic_of_the_release_keeps_all_records_until_its_policy_is_
         wait_for_compaction(conn, "new")
         assert server.stop() == 0
         conn = connect(server.start())
-        assert updates_in(conn, "compacted") == stored + UPDATES and KEPT_LINE in server.log()
+        assert updates_in(conn, "compacted") == 2 * UPDATES and KEPT_LINE in server.log()
 
         done(calls.alter(conn, topic, {"cleanup.policy": "compact"}))
         wait_for_compaction(conn, "compacted")

@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.bridge.routine.history import LAST_RELEASE
 from tests.operations.commands.inspection import append_segment, run, succeeds
 from tests.storage.campaign.repair.layout import journal_blocks
 from tests.storage.durability.load import PATIENCE_S, Acknowledged, Producer, compare, connect, create
@@ -250,7 +249,7 @@ def test_a_repair_mends_a_corrupt_block_from_a_backup_and_replays_the_other_file
 @pytest.mark.release("upgrades")
 def test_the_last_release_replays_all_files_and_this_one_follows_it(cut, data):
     acknowledged = cut.acknowledged
-    with Server(data=str(data), program=releases.program(LAST_RELEASE)).start() as server:
+    with Server(data=str(data), program=releases.last_program()).start() as server:
         check_whole(server, acknowledged)
         server.kill()
     check_folder(data, acknowledged)
@@ -260,7 +259,7 @@ def test_the_last_release_replays_all_files_and_this_one_follows_it(cut, data):
 def test_the_last_release_and_this_one_take_turns_after_kills(tmp_path):
     with Server(str(tmp_path)).start() as server:
         load = Load(server).fill_many_files()
-        for program in releases.program(LAST_RELEASE), None:
+        for program in releases.last_program(), None:
             server.kill()
             server.program = program
             load.conn = connect(server.start())

@@ -23,72 +23,9 @@ CLIENTS = ["anonymous", "password", "tls", "tls password", "certificate", "certi
 TLS = {"TLS_CERT_FILE": "{cert}", "TLS_KEY_FILE": "{key}"}
 MTLS = TLS | {"TLS_CLIENT_CA_FILE": "{ca}"}
 SASL = {"SASL_ENABLED": "true"}
-RULES = {"TLS_PRINCIPAL_MAPPING_RULES": "RULE:^CN=(.*)$/$1/"}
 
 # By release. A recording has those that worked, and {port} is the published port of the service.
-OVERRIDES = {
-    "8c11f9c": [
-        {},
-        TLS,
-        TLS | {"HTTP_TLS": "true", "IGGY_LISTEN_TLS": "true", "TLS_RELOAD_INTERVAL_SECS": "0"},
-        MTLS,
-        MTLS | RULES,
-        MTLS | RULES | {"TLS_CLIENT_AUTH": "requested"},
-        MTLS | {"TLS_CLIENT_AUTH": "none"},
-        MTLS | SASL,
-        SASL,
-        SASL | TLS,
-        SASL | {"SASL_MECHANISMS": "SCRAM-SHA-512"},
-        SASL | {"SASL_MAX_REAUTH_SECS": "600", "AUTHORIZATION": "gateway"},
-        {"SASL_ENABLED": "false"},
-        {"ADVERTISED_HOST": "broker.example"},
-        {"ADVERTISED_PORT": "443"},
-        {"BIND_ADDR": "0.0.0.0:9092"},
-        {"BIND_ADDR": "0.0.0.0:19093"},
-        {"BIND_ADDR": "127.0.0.1:{port}"},
-        {"LISTENERS": "PLAINTEXT://{ip}:9092"},
-        {"LISTENERS": "kafka:SASL_PLAINTEXT://{ip}:9092,internal:SSL://{ip}:9091"} | MTLS,
-        {"LISTENERS": "SASL_SSL://0.0.0.0:9092", "ADVERTISED_LISTENERS": "SASL_SSL://broker.example:443"} | TLS,
-        {"LISTENERS": "OUT://{ip}:9092", "LISTENER_SECURITY_PROTOCOL_MAP": "OUT:SASL_PLAINTEXT"},
-    ],
-    "0.4.0": [
-        {},
-        {"ANONYMOUS_RIGHTS": "read-write"},
-        {"ADVERTISED_LISTENERS": "kafka://broker.example:443,internal://other:19093"},
-        {"LISTENERS": "kafka:SSL://0.0.0.0:{port},internal:SSL://0.0.0.0:19093"} | MTLS,
-        {"LISTENERS": "kafka:SASL_SSL://0.0.0.0:{port},internal:PLAINTEXT://0.0.0.0:19093"} | TLS,
-        {"LISTENERS": "kafka:SASL_PLAINTEXT://0.0.0.0:9092,internal:SASL_PLAINTEXT://0.0.0.0:19092"},
-        {"LISTENERS": "kafka:SSL://0.0.0.0:{port},internal:SSL://0.0.0.0:19093", "TLS_CLIENT_AUTH_LISTENERS": "kafka"} | MTLS,
-        {"LISTENERS": "SSL://0.0.0.0:{port}", "ADVERTISED_LISTENERS": "SSL://broker.example:443"} | TLS,
-        {"LISTENERS": "kafka:SASL_PLAINTEXT://:{port},internal:PLAINTEXT://:19093"},
-        {"LISTENERS": "", "ADVERTISED_LISTENERS": "", "BIND_ADDR": "0.0.0.0:{port}"} | SASL,
-        {"LISTENER_SECURITY_PROTOCOL_MAP": "kafka:PLAINTEXT,internal:PLAINTEXT"},
-        {"LISTENERS": "kafka:SASL_PLAINTEXT://{ip}:{port},internal:PLAINTEXT://{ip}:19093"},
-        {"LISTENERS": "kafka:PLAINTEXT://{ip}:9092,internal:PLAINTEXT://0.0.0.0:19093"},
-        {"LISTENERS": "kafka:PLAINTEXT://{ip}:{port},internal:PLAINTEXT://0.0.0.0:19092"},
-        {"LISTENERS": "kafka:PLAINTEXT://{ip}:{port},internal:PLAINTEXT://{ip}:19093", "ADVERTISED_LISTENERS": ""},
-    ],
-    "0.5.0": [
-        {},
-        TLS,
-        SASL,
-        MTLS | SASL,
-        {"INTERNAL_LISTENER": ""},
-        {"INTERNAL_LISTENER": "other:19092"} | TLS,
-        {"ADVERTISED_LISTENERS": "internal://other:19093"} | SASL,
-        MTLS | {"TLS_CLIENT_AUTH_LISTENERS": "kafka"},
-    ],
-    "0.6.0": [
-        {},
-        TLS,
-        SASL,
-        MTLS | SASL,
-        {"BIND_ADDR": "[::]:{port}"},
-        {"IDLE_TIMEOUT_SECS": "-1"},
-    ],
-    "0.7.0": [{}, TLS, SASL, MTLS | SASL],
-    "0.8.0": [{}, TLS, SASL, MTLS | SASL],
-}
+OVERRIDES = {"0.8.0": [{}, TLS, SASL, MTLS | SASL]}
 
 
 class Containers:

@@ -25,8 +25,7 @@ def formats(parent):
 
 def is_in_main(sample):
     """./test opens the samples of the oldest and of the newest release, and --all the others too."""
-    numbered = [one for one in RELEASES if "." in one]
-    return sample in (OLDEST, max(numbered, key=lambda one: [int(number) for number in one.split(".")]))
+    return sample in (OLDEST, max(RELEASES, key=lambda one: [int(number) for number in one.split(".")]))
 
 
 @pytest.mark.parametrize("end", folder.ENDS)
@@ -76,24 +75,7 @@ def test_the_settings_of_all_releases_are_accepted(tmp_path):
     assert {settings.refusal(one) for one in distinct.values()} == {None}
 
 
-# A higher limit accepts all that the released default did.
-RAISED_LIMITS = {
-    "GROUP_MAX_REBALANCE_TIMEOUT_MS": (1_800_000, 2**31 - 1),
-    "GROUP_MAX_GROUPS": (1000, 100_000),
-    "GROUP_MAX_SIZE": (1000, 2**31 - 1),
-    "GROUP_MAX_MEMBERS": (10_000, 2**31 - 1),
-}
-
-# The released default lost or skipped records after a kill of Iggy. It keeps its meaning where it is set.
-CORRECTED_DEFAULTS = {"TOPIC_DURABILITY": ("replicated", "auto"), "FETCH_BELOW_START": ("error", "auto")}
-
-
 def test_the_defaults_requests_and_metrics_of_all_releases_are_served(tmp_path):
     lines = [line for one in RELEASES for line in (surface.RELEASES / f"{one}.served").read_text().splitlines()]
-    served = set(surface.facts(binary(), tmp_path))
-    assert {f"default {key}={now}" for key, (_, now) in (RAISED_LIMITS | CORRECTED_DEFAULTS).items()} <= served
-
-    lost = set(surface.unfolded(lines)) - served
-    lost -= {f"default {key}={before}" for key, (before, now) in RAISED_LIMITS.items() if now > before}
-    lost -= {f"default {key}={before}" for key, (before, _) in CORRECTED_DEFAULTS.items()}
+    lost = set(surface.unfolded(lines)) - set(surface.facts(binary(), tmp_path))
     assert lines and not lost, "\n".join(sorted(lost))

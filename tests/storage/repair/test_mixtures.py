@@ -181,7 +181,7 @@ def test_the_last_release_serves_a_repaired_directory_and_leaves_no_outdated_lis
     segment(data, 100).unlink()
     repair(data)
 
-    with server_on(data, program=releases.program("8c11f9c")) as server, connect(server) as conn:
+    with server_on(data, program=releases.last_program()) as server, connect(server) as conn:
         assert served(server) == ({*range(100), *range(200, RECORDS)}, RECORDS)
         assert mktopic(conn, "newer") == 0
         delete_records(conn, 200)

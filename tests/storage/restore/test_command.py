@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import subprocess
+import tarfile
 import termios
 
 import pytest
@@ -18,22 +19,11 @@ from tests.storage.promises import folder
 from tests.storage.promises.test_promises import SAMPLES, unpacked
 from tests.storage.repair.directories import flip, overwrite
 from tests.storage.restore.directories import LATEST, SAVED, as_user, contents, give, kept_in, owners, seen_on, served, server_on
-from tests.support import releases
 from tests.support.builds import binary
 from tests.support.gated import one_in
 from tests.support.wait import wait_until
 
 SEGMENT = f"topics/1/1/0/{0:020}.log"
-
-# The sample and the commit of each release from 0.2.0 on.
-RELEASES_WITH_BACKUP = [
-    ("2d23a3d", "2d23a3d"),
-    ("8c11f9c", "8c11f9c"),
-    ("0.4.0", "505e5669"),
-    ("0.5.0", "eb1382ec"),
-    ("0.6.0", "bc2fb807"),
-    ("0.7.0", "18bf62dd"),
-]
 
 
 def names(folder):
@@ -379,6 +369,8 @@ def test_a_directory_or_backup_of_an_earlier_program_is_restored_and_replaced_wh
 
 
 @pytest.mark.release("upgrades")
-@pytest.mark.parametrize(("sample", "commit"), RELEASES_WITH_BACKUP)
-def test_the_backup_of_each_release_is_restored(sample, commit, data, tmp_path):
-    check_is_restored(sample, folder.back_up(unpacked(sample, tmp_path), releases.program(commit)) / "killed", data)
+@pytest.mark.parametrize("sample", sorted(path.name.removesuffix(".tar.xz") for path in folder.BACKUPS.iterdir()))
+def test_the_backup_of_each_release_is_restored(sample, data, tmp_path):
+    with tarfile.open(folder.BACKUPS / f"{sample}.tar.xz") as archive:
+        archive.extractall(tmp_path / sample)
+    check_is_restored(sample, tmp_path / sample / "backup", data)

@@ -12,16 +12,13 @@ import pytest
 from tests.operations.commands.inspection import fails, run, succeeds
 from tests.storage.campaign.volumes import remount, shut_down
 from tests.storage.durability.load import PATIENCE_S
-from tests.storage.durability.test_disk import ends_badly
 from tests.storage.errors.disks import NOBODY, ext4
 from tests.storage.restore.directories import EMPTY, LATEST, SAVED, as_user, contents, give, kept_in, owners, seen_on, served, server_on
-from tests.support import releases
 from tests.support.gated import one_in
 from tests.support.peers import need_packages
 
 CALLS = "openat,pwritev,renameat,renameat2,unlinkat,mkdirat,mkdir,rmdir,fchown,fchmod,utimensat,fsync,fdatasync"
 COMMIT = r'renameat2?\(.*"restore.partial", .*"unfinished-restore"'
-RELEASE_0_7_0 = "18bf62dd"
 
 Step = collections.namedtuple("Step", "call nth line is_committed")
 
@@ -247,20 +244,3 @@ def test_the_brokers_user_can_start_after_root_was_killed(states, data, backup, 
     renew(data, source)
     kill_at(committed[0], data, backup)
     assert served(data, as_user(NOBODY)) == SAVED and owners(data) == {(NOBODY, NOBODY)}
-
-
-@pytest.mark.release("upgrades")
-def test_release_0_7_0_refuses_a_directory_with_files_of_both_states(states, data, backup):
-    program = releases.program(RELEASE_0_7_0)
-    steps = [step for step in steps_of(data, backup) if step.is_committed and step.call.startswith("rename")]
-    assert len(steps) > 15
-
-    for step in steps:
-        renew(data, states / "stopped")
-        (data / "accept-loss").touch()
-        kill_at(step, data, backup)
-
-        before = contents(data)
-        assert "incomplete" in ends_badly(server_on(data, program=program))
-        assert subprocess.run([program, "repair", "--apply", f"--data-dir={data}"], env={}, check=False).returncode == 1
-        assert contents(data) == before and served(data) == SAVED
