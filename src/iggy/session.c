@@ -259,7 +259,7 @@ struct iggy_call *iggy_session_output(struct iggy_session *s, int64_t now_ms) {
 
 /* The newest known version that the server accepts; 0: none. */
 static uint32_t version_within(uint32_t least, uint32_t most) {
-    static const uint32_t newest_first[] = {IGGY_0_12_3, IGGY_0_12_2, IGGY_0_12_1, IGGY_0_12_0, IGGY_0_11};
+    static const uint32_t newest_first[] = {IGGY_0_12_3, IGGY_0_12_2, IGGY_0_11};
     for (size_t i = 0; i < COUNT_OF(newest_first); i++)
         if (least <= newest_first[i] && newest_first[i] <= most)
             return newest_first[i];

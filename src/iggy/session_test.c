@@ -30,14 +30,14 @@ TEST(a_login_of_0_12_has_a_request_id_and_one_of_0_11_has_none) {
 
 TEST(an_eviction_that_names_the_versions_of_the_server_chooses_the_newest_of_them) {
     struct bench b;
-    bench_init(&b, IGGY_0_12_2);
+    bench_init(&b, IGGY_0_12_3);
     connect_to(&b, 7);
     CHECK(sends(&b));
-    CHECK(evicts(&b, IGGY_EVICTED_INCOMPATIBLE_PROTOCOL, IGGY_0_12_0, IGGY_0_12_1));
+    CHECK(evicts(&b, IGGY_EVICTED_INCOMPATIBLE_PROTOCOL, IGGY_0_11, IGGY_0_12_2));
     CHECK_EQ(b.event.kind, IGGY_EVENT_END);
     CHECK(!sends(&b));
     drop(&b);
-    CHECK_EQ(b.s.version, IGGY_0_12_1);
+    CHECK_EQ(b.s.version, IGGY_0_12_2);
     log_in(&b);
     bench_release(&b);
 }

@@ -128,12 +128,11 @@ static struct protocol_name protocol_name_of(uint32_t version) {
 
 static void explain_protocols(const struct iggy_session *s, char out[IGGY_FAILURE_BYTES]) {
     const bool is_range = s->accepted_min != s->accepted_max;
-    snprintf(
-        out, IGGY_FAILURE_BYTES,
-        "IncompatibleProtocolVersion: the server accepts protocol %s%s%s, and this program speaks %s to %s",
-        protocol_name_of(s->accepted_min).text, is_range ? " to " : "",
-        is_range ? protocol_name_of(s->accepted_max).text : "", protocol_name_of(IGGY_0_11).text,
-        protocol_name_of(IGGY_NEWEST).text);
+    snprintf(out, IGGY_FAILURE_BYTES,
+             "IncompatibleProtocolVersion: the server accepts protocol %s%s%s, and this program speaks 0.11, "
+             "and 0.12.2 to %s",
+             protocol_name_of(s->accepted_min).text, is_range ? " to " : "",
+             is_range ? protocol_name_of(s->accepted_max).text : "", protocol_name_of(IGGY_NEWEST).text);
 }
 
 static void connection_report_refusal(const struct iggy_connection *k, uint32_t code) {

@@ -39,12 +39,13 @@ def test_the_log_names_each_version_of_iggy_once(deploy):
     assert re.search(r'version="0.11.0\\\w+" protocol=', line)
 
 
-def test_a_refusal_of_the_protocol_names_both_sides_and_not_the_password(deploy, tmp_path):
+@pytest.mark.parametrize(("version", "name"), [(0x3400, "0.13.0"), (0x3001, "0.12.1")])
+def test_a_refusal_of_the_protocol_names_both_sides_and_not_the_password(deploy, tmp_path, version, name):
     server = deploy("embedded", iggy=True)
-    with contextlib.closing(Faults(server.iggy_address, version=13 << 10)) as newer:
-        line = refused(newer.address, tmp_path)
+    with contextlib.closing(Faults(server.iggy_address, version=version)) as other:
+        line = refused(other.address, tmp_path)
 
-    assert "accepts protocol 0.13.0, and this program speaks 0.11.0 to 0.12.3" in line
+    assert f"accepts protocol {name}, and this program speaks 0.11, and 0.12.2 to 0.12.3" in line
     assert "password" not in line
 
 

@@ -623,7 +623,7 @@ static void gateway_run(struct rbuf *in, uint8_t flags, bool has_little_memory) 
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static const uint32_t versions[] = {IGGY_0_11,   IGGY_NEWEST, IGGY_0_11,   IGGY_NEWEST,
-                                        IGGY_0_12_0, IGGY_0_12_1, IGGY_0_12_2, IGGY_0_11};
+                                        IGGY_0_12_2, IGGY_0_12_2, IGGY_0_12_2, IGGY_0_11};
     struct rbuf in = {data, size > 0 ? data + size : data};
     const uint8_t kind = choose_byte(&in), flags = choose_byte(&in);
     log_setup(getenv("FUZZ_LOG") ? LOG_DEBUG : LOG_ERROR + 1, false);

@@ -67,12 +67,7 @@ static enum status create(const struct bridge *b, struct blocking *server, int64
     struct topic_plan plan = {
         .settings = settings, .settings_count = COUNT_OF(settings), .partitions_count = CLUSTER_PARTITIONS};
 
-    enum status st = meta_topic_create(b, server, STR(LOG_TOPIC), &plan, deadline_ms);
-    if (!st && plan.by_fsync)
-        log_line(LOG_WARN, "cluster",
-                 "this Iggy server lacks durability=persisted, so the cluster log uses enforce_fsync; "
-                 "the last commits can be lost if all Iggy nodes fail at once");
-    return st;
+    return meta_topic_create(b, server, STR(LOG_TOPIC), &plan, deadline_ms);
 }
 
 static bool keeps_records(const struct topic_facts *f) {

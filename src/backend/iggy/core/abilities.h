@@ -1,5 +1,6 @@
 /*
- * What an Iggy server can do, by the version of its protocol (enum iggy_version).
+ * What an Iggy server can do, by the version of its protocol (enum iggy_version). A gateway speaks 0.11, and
+ * 0.12 from 0.12.2 on. Protocol 0.11 is frozen: it gets no new feature.
  *
  * An upgrade of Iggy changes the version while the gateway runs. So each caller passes the version that
  * applies: that of the start, of the cluster now, of one request, or of a topic's metadata.
@@ -39,11 +40,6 @@ static inline bool protocol_has_retention_options(uint32_t version) {
     return version >= IGGY_0_12_0;
 }
 
-/* Every server of this version accepts the topic option `durability`. */
-static inline bool protocol_always_has_durability(uint32_t version) {
-    return version >= IGGY_0_12_0;
-}
-
 /*
  * A kill cuts a replica back to its last sync, so only durability=persisted protects a record if all are killed.
  * Otherwise a replica keeps what it has written to its files.
@@ -54,7 +50,7 @@ static inline bool protocol_loses_unsynced(uint32_t version) {
 
 /* A persisted partition continues at its end after a kill. Otherwise every single replica can skip offsets. */
 static inline bool protocol_restores_persisted_end(uint32_t version) {
-    return version >= IGGY_0_12_2;
+    return version >= IGGY_0_12_0;
 }
 
 /* The primary of a partition answers its polls. Otherwise a replica may answer, which can lag. */
@@ -64,11 +60,11 @@ static inline bool protocol_polls_at_primary(uint32_t version) {
 
 /* GetTopic lists the members of each partition, and those that are in sync. */
 static inline bool protocol_has_in_sync(uint32_t version) {
-    return version >= IGGY_0_12_2;
+    return version >= IGGY_0_12_0;
 }
 
 /* FetchMessages reads several partitions at once, and can wait at the server. */
 static inline bool protocol_has_fetch_messages(uint32_t version) {
-    return version >= IGGY_0_12_1;
+    return version >= IGGY_0_12_0;
 }
 #endif

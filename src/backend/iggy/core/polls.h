@@ -22,7 +22,7 @@ struct message_page {
 
 /*
  * A poll shows the same for a new partition as for one whose only message has expired. A FetchMessages for
- * offset 0 tells them apart (D3-8). It needs protocol 0.12.1 and the context of the partition.
+ * offset 0 tells them apart (D3-8). It needs protocol 0.12 and the context of the partition.
  */
 enum zero_check {
     ZERO_UNCHECKED,

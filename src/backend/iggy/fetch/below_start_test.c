@@ -6,7 +6,7 @@
 
 static struct bridge_rig rig;
 
-static const uint32_t versions[] = {IGGY_0_12_2, IGGY_0_12_0, IGGY_0_11};
+static const uint32_t versions[] = {IGGY_0_12_2, IGGY_0_11};
 
 /* The topic "t" has two messages from START on. key NULL: it has no setting. */
 static void open_with_gap(uint32_t version, int32_t replicas_count, const char *key, const char *value) {

@@ -9,7 +9,7 @@
 static struct bridge_rig rig;
 static struct reader reader;
 
-static const uint32_t versions[] = {IGGY_0_12_2, IGGY_0_12_0, IGGY_0_11};
+static const uint32_t versions[] = {IGGY_0_12_2, IGGY_0_11};
 
 static void write_now(uint32_t count) {
     fake_lock(&rig.server);

@@ -11,10 +11,10 @@
 static struct bridge_rig rig;
 static struct reader reader;
 
-static const uint32_t versions[] = {IGGY_0_12_2, IGGY_0_12_0, IGGY_0_11};
+static const uint32_t versions[] = {IGGY_0_12_2, IGGY_0_11};
 
 static uint32_t command_of(uint32_t version) {
-    return version >= IGGY_0_12_1 ? IGGY_CMD_fetch_messages : IGGY_CMD_poll_messages;
+    return version >= IGGY_0_12_0 ? IGGY_CMD_fetch_messages : IGGY_CMD_poll_messages;
 }
 
 static void write_messages(char letter) {

@@ -10,8 +10,7 @@
 static struct bridge_rig rig;
 static struct reader reader;
 
-static const uint32_t versions[] = {IGGY_0_12_2, IGGY_0_12_0,
-                                    IGGY_0_11}; /* fetches, polls with contexts, polls */
+static const uint32_t versions[] = {IGGY_0_12_2, IGGY_0_11}; /* fetches, polls */
 
 static void open_with(uint32_t version, const char *topic, uint32_t partitions) {
     rig_open(&rig, (struct rig_options){.version = version});

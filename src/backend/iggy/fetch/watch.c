@@ -1,7 +1,7 @@
 /*
  * Waits for records. There are two ways, and all watches share their requests:
  *
- *   at the server  each part listens to a SHARED_WAIT at the known end (0.12.1). Its messages go to the page
+ *   at the server  each part listens to a SHARED_WAIT at the known end (0.12). Its messages go to the page
  *                  cache. It outlasts the watch, and serves the client's next Fetch, too (D2-42).
  *   by metadata    otherwise all watches read the metadata at the same moments, 100 ms apart. An append
  *                  through this gateway wakes the watches of its partition, and only their loops (D2-41).

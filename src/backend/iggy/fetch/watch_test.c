@@ -47,7 +47,7 @@ static int rounds_within(int64_t ms) {
     return rounds;
 }
 
-/* ---- the server waits: 0.12.1 ---- */
+/* ---- the server waits: 0.12 ---- */
 
 TEST(an_answer_of_a_waiting_request_serves_the_next_read) { /* D2-42 */
     open_with(IGGY_0_12_2, 1);

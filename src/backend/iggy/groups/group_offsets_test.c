@@ -165,10 +165,6 @@ TEST(offsets_are_kept_by_a_server_of_0_12) {
     check_all_rules(IGGY_0_12_2);
 }
 
-TEST(offsets_are_kept_by_a_server_of_0_12_0) {
-    check_all_rules(IGGY_0_12_0);
-}
-
 TEST(offsets_are_kept_by_a_server_of_0_11) { /* D12-9 */
     check_all_rules(IGGY_0_11);
 }

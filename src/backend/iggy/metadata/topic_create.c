@@ -2,13 +2,13 @@
  *   create_topic -> created: done
  *                -> no such stream: create_stream, then create_topic again
  *                -> the server refuses the replication factor, and ACCEPT_ANY_REPLICATION is on: create_topic without it
- *                -> the server has another option for durability: create_topic with that one
  *                -> the server repeats an earlier answer, without a topic (59): look up the topic's id
  */
 #include "backend/iggy/metadata/topic_create.h"
 
 #include "backend/iggy/core/abilities.h"
 #include "base/logging.h"
+#include "iggy/errors.h"
 #include "net/loop.h"
 
 #define ANSWER_BYTES_MAX    ((size_t)16 << 20)
@@ -36,10 +36,10 @@ void topic_creation_init(struct topic_creation *c, const struct bridge *b, const
 bool topic_creation_continue(struct topic_creation *c, const struct iggy_request *r,
                              enum status *status_out) {
     const bool was_stream = c->code == IGGY_CMD_create_stream;
-    if (!was_stream && topic_plan_adapt(c->plan, r)) {
-        creation_ask_topic(c);
-        return true;
-    }
+    if (r->code == IGGY_ERR_UNSUPPORTED_OPTION_KEY)
+        log_line_limited(LOG_ERROR, "iggy",
+                         "Iggy refuses an option of a new topic, and may be older than 0.9.0",
+                         LNAME("topic", c->topic.name));
 
     /* Another client may have created the stream at the same time (D6-11). */
     const enum status st = bridge_status(r, IGGY_CALL_ADMIN);

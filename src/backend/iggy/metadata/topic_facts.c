@@ -285,18 +285,15 @@ static bool bridge_persists(const struct bridge *b, uint32_t version) {
 
 /*
  * Iggy keeps messages in memory until a partition has messages_required_to_save of them, however old they are.
- * enforce_fsync syncs only the file, so it needs that option too. Iggy 0.10 loses unsynced messages despite
- * messages_required_to_save, so it gets the option only with TOPIC_DURABILITY=replicated.
+ * Iggy 0.10 loses unsynced messages despite that option, so it gets it only with TOPIC_DURABILITY=replicated.
  */
-static uint8_t *options_write_durability(uint8_t *at, const struct bridge *b, const struct topic_rules *rules,
-                                         const struct topic_plan *plan) {
+static uint8_t *options_write_durability(uint8_t *at, const struct bridge *b,
+                                         const struct topic_rules *rules) {
     const uint32_t version = iggy_cluster_version(b->settings.cluster);
     const bool persists = bridge_persists(b, version) || rules_ask_for_sync(rules);
 
     /* With only one of the two durabilities, a restarted cluster needs all replicas to elect a primary. */
-    if (persists && plan->by_fsync) {
-        at = option_write(at, STR("enforce_fsync"), TLV_BOOL, &(uint8_t){1}, 1);
-    } else if (persists) {
+    if (persists) {
         at = option_write(at, STR("durability"), TLV_STRING, "persisted", 9);
         at = option_write(at, STR("consumer_offset_durability"), TLV_STRING, "persisted", 9);
     }
@@ -314,20 +311,12 @@ int32_t topic_options_write(const struct bridge *b, const struct topic_plan *pla
     struct topic_rules rules = plan->defaults ? *plan->defaults : bridge_rules(b);
     topic_rules_set_all(&rules, (struct setting_list){plan->settings, plan->settings_count});
 
-    uint8_t *at = options_write_durability(options_write_retention(out, &rules, plan), b, &rules, plan);
+    uint8_t *at = options_write_durability(options_write_retention(out, &rules, plan), b, &rules);
     if (plan->replicas_count > 0 &&
         protocol_has_replication_factor(iggy_cluster_version(b->settings.cluster)))
         at = option_write_uint(at, STR("replication_factor"), TLV_U32, (uint64_t)plan->replicas_count);
     assert(at - out <= TOPIC_OPTIONS_BYTES_MAX);
     return (int32_t)(at - out);
-}
-
-bool topic_plan_adapt(struct topic_plan *plan, const struct iggy_request *r) {
-    if (plan->by_fsync || r->code != IGGY_ERR_UNSUPPORTED_OPTION_KEY ||
-        protocol_always_has_durability(r->version))
-        return false;
-    plan->by_fsync = true;
-    return true;
 }
 
 /* ---- updates ---- */

@@ -99,14 +99,7 @@ struct topic_plan {
     const struct topic_rules *defaults;     /* borrowed; NULL: bridge_rules */
     int32_t settings_count, partitions_count;
     int32_t replicas_count; /* 0: the server chooses */
-    bool by_fsync;          /* the server has the option enforce_fsync in place of durability */
 };
-
-/*
- * Servers of 0.11 have one of two options for durability, and refuse the other one. Returns true if the
- * CreateTopic r has ended for that reason. Then the plan was changed: send it again.
- */
-bool topic_plan_adapt(struct topic_plan *plan, const struct iggy_request *r) MUST_USE;
 
 /*
  * Write the options of a new topic as TLVs. Returns their size.
@@ -115,7 +108,7 @@ bool topic_plan_adapt(struct topic_plan *plan, const struct iggy_request *r) MUS
  *   retention.bytes (of one partition)  max_topic_size (of all), and a smaller segment_size if it is less than one segment
  *   segment.bytes                       segment_size, the next lower one that Iggy allows
  *   cleanup.policy without delete       neither time nor size is limited (D6-14)
- *   flush.messages=1, flush.ms=0        durability=persisted, or enforce_fsync for each message
+ *   flush.messages=1, flush.ms=0        durability=persisted
  *   otherwise                           what TOPIC_DURABILITY needs on this server (D6-20, D6-22)
  *
  * Iggy has no other settings of Kafka. Where the plan has none, its defaults apply.

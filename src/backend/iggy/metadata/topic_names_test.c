@@ -5,7 +5,7 @@
 #include "iggy/errors.h"
 #include "testing/test.h"
 
-static const uint32_t versions[] = {IGGY_0_11, IGGY_0_12_1};
+static const uint32_t versions[] = {IGGY_0_11, IGGY_0_12_2};
 static struct bridge_rig rig;
 
 static void begin(uint32_t version) {
@@ -57,9 +57,9 @@ TEST(a_commit_with_an_id_from_another_loop_lists_no_topics) {
 }
 
 TEST(after_a_start_one_listing_finds_all_ids_for_all_loops) {
-    begin(IGGY_0_12_1);
+    begin(IGGY_0_12_2);
     const struct uuid a = id_of("a"), b = id_of("b");
-    rig_restart(&rig, IGGY_0_12_1);
+    rig_restart(&rig, IGGY_0_12_2);
 
     const int listings = fake_seen(&rig.server, IGGY_CMD_get_topics);
     CHECK_EQ(commit(0, STR_NULL, a, 5), ST_OK);
@@ -70,9 +70,9 @@ TEST(after_a_start_one_listing_finds_all_ids_for_all_loops) {
 }
 
 TEST(without_the_right_to_list_an_id_is_unknown_until_its_name_is_looked_up) {
-    begin(IGGY_0_12_1);
+    begin(IGGY_0_12_2);
     const struct uuid id = id_of("a");
-    rig_restart(&rig, IGGY_0_12_1);
+    rig_restart(&rig, IGGY_0_12_2);
     fake_refuse(&rig.server, IGGY_CMD_get_topics, IGGY_ERR_UNAUTHORIZED, 1000);
     CHECK_EQ(commit(1, STR_NULL, id, 5), ST_UNKNOWN_ID);
 

@@ -1,5 +1,5 @@
 /*
- * One FetchMessages (0.12.1) reads all partitions of a request, and may wait for messages at the server. It
+ * One FetchMessages (0.12) reads all partitions of a request, and may wait for messages at the server. It
  * names the incarnation of each partition, so the server refuses it for a topic that was recreated.
  *
  * The response has a section only for a partition that was read or refused. Iggy also leaves out partitions

@@ -1,5 +1,5 @@
 /*
- * Servers before 0.12.1 have no FetchMessages: each partition is read with a PollMessages. The poll asks for as
+ * Servers of 0.11 have no FetchMessages: each partition is read with a PollMessages. The poll asks for as
  * many messages as the wanted bytes hold, by the size of the messages before (D2-31, D2-32). Later servers
  * get these polls while they have no place for a FetchMessages.
  */

@@ -169,17 +169,12 @@ static bool has_option(const char *topic, const char *key) {
     return has;
 }
 
-TEST(a_persisted_topic_gets_the_options_that_the_server_has) { /* D6-11 */
+TEST(a_persisted_topic_gets_both_durabilities) { /* D6-11 */
     rig_prepare(&rig, (struct rig_options){.version = IGGY_0_11});
     rig.settings.durability = DURABILITY_PERSISTED;
     rig_begin(&rig);
-    make("stable", 1, NULL, 0);
-    CHECK(has_option("stable", "consumer_offset_durability") && !has_option("stable", "enforce_fsync"));
-
-    fake_refuse(&rig.server, IGGY_CMD_create_topic, IGGY_ERR_UNSUPPORTED_OPTION_KEY, 1);
-    make("edge", 1, NULL, 0);
-    CHECK(has_option("edge", "enforce_fsync") && !has_option("edge", "durability"));
-    CHECK(setting_is("stable", "flush.messages", "1") && setting_is("edge", "flush.messages", "1"));
+    make("t", 1, NULL, 0);
+    CHECK(has_option("t", "consumer_offset_durability") && setting_is("t", "flush.messages", "1"));
     rig_close(&rig);
 }
 
