@@ -117,8 +117,7 @@ static struct str id_of(const struct member *m) {
 
 /* ---- requests ---- */
 
-static void on_closed(uv_handle_t *handle) {
-    (void)handle;
+static void on_closed(uv_handle_t *) {
     if (run.leaving && ++run.gone == run.count)
         uv_stop(run.loop);
 }
@@ -336,7 +335,7 @@ static void on_consumer_beat(struct member *m, const struct consumer_group_heart
 
 static void on_answer(struct member *m, struct rbuf in) {
     static const struct decode_limits limits = {100000, 32767};
-    static _Alignas(16) uint8_t room[65536];
+    static alignas(16) uint8_t room[65536];
     union {
         struct join_group_res join;
         struct sync_group_res sync;
@@ -370,9 +369,8 @@ static void on_answer(struct member *m, struct rbuf in) {
 
 /* ---- connections ---- */
 
-static void on_room(uv_handle_t *handle, size_t wanted, uv_buf_t *out) {
+static void on_room(uv_handle_t *handle, size_t, uv_buf_t *out) {
     struct member *m = container_of((uv_tcp_t *)handle, struct member, tcp);
-    (void)wanted;
     if (m->in_room - m->in_bytes < 512) {
         m->in_room = m->in_room * 2 + 1024;
         m->in = mem_grow(m->in, m->in_room);
@@ -382,9 +380,8 @@ static void on_room(uv_handle_t *handle, size_t wanted, uv_buf_t *out) {
     *out = uv_buf_init((char *)m->in + m->in_bytes, m->in_room - m->in_bytes);
 }
 
-static void on_read(uv_stream_t *stream, ssize_t got, const uv_buf_t *buf) {
+static void on_read(uv_stream_t *stream, ssize_t got, const uv_buf_t *) {
     struct member *m = container_of((uv_tcp_t *)stream, struct member, tcp);
-    (void)buf;
     if (got < 0) {
         member_close(m);
         return;
@@ -472,8 +469,7 @@ static void beat_due(int64_t now_us) {
     }
 }
 
-static void on_tick(uv_timer_t *tick) {
-    (void)tick;
+static void on_tick(uv_timer_t *) {
     int64_t now_us = clock_us();
     beat_due(now_us);
     if (run.ready)
@@ -493,9 +489,8 @@ static void on_tick(uv_timer_t *tick) {
     window_begin();
 }
 
-static void on_input(uv_poll_t *poll, int failed, int events) {
+static void on_input(uv_poll_t *poll, int failed, int) {
     char line[256];
-    (void)events;
     ssize_t got = failed ? 0 : read(STDIN_FILENO, line, sizeof line);
     for (ssize_t i = 0; i < got; i++)
         if (line[i] == '\n')

@@ -1,20 +1,13 @@
 # How the binary that is shipped is built: hardened, optimised across files, and the same bytes from the same sources
 # (no build path, no time; SOURCE_DATE_EPOCH is honoured by the compiler and by cpack).
 include(CheckIPOSupported)
-include(CheckCCompilerFlag)
 
-add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
-foreach(flag -ftrivial-auto-var-init=zero -fstack-clash-protection -fcf-protection=full)
-  string(MAKE_C_IDENTIFIER "HAVE${flag}" have)
-  check_c_compiler_flag(${flag} ${have}) # not with every compiler and CPU
-  if(${have})
-    add_compile_options(${flag})
-  endif()
-endforeach()
-set(CMAKE_POSITION_INDEPENDENT_CODE ON)
-if(NOT APPLE)
-  add_link_options(-pie -Wl,-z,relro,-z,now,-z,noexecstack,-z,separate-code,--as-needed,--build-id=sha1)
+add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -ftrivial-auto-var-init=zero -fstack-clash-protection)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  add_compile_options(-fcf-protection=full)
 endif()
+set(CMAKE_POSITION_INDEPENDENT_CODE ON)
+add_link_options(-pie -Wl,-z,relro,-z,now,-z,noexecstack,-z,separate-code,--as-needed,--build-id=sha1)
 
 # The systems that run the program have an older libstdc++ than the compiler.
 add_link_options($<$<LINK_LANGUAGE:CXX>:-static-libstdc++> LINKER:--exclude-libs,libstdc++.a,--gc-sections)

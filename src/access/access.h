@@ -112,7 +112,7 @@ struct access_settings {
 };
 
 /* ST_NO_MEMORY. */
-enum status access_new(const struct access_settings *settings, struct access **out) MUST_USE;
+MUST_USE enum status access_new(const struct access_settings *settings, struct access **out);
 void access_free(struct access *a); /* after the loops have stopped; takes NULL */
 
 /* Starts a login, on login->op.loop. op_cancel ends its waits. */
@@ -125,8 +125,8 @@ void access_log_in_proved(struct access *a, struct access_login *login);
 void access_count_login(struct access *a, enum status st);
 
 /* The keys for a SCRAM login, as users_scram_keys. The caller checks them, and calls access_log_in_checked. ST_UNSUPPORTED: no SCRAM; ST_NO_MEMORY. */
-enum status access_scram_keys(struct access *a, struct str name, int mechanism, struct scram_keys *out,
-                              uint32_t *user_id_out) MUST_USE;
+MUST_USE enum status access_scram_keys(struct access *a, struct str name, int mechanism,
+                                       struct scram_keys *out, uint32_t *user_id_out);
 
 /* Whether users can log in by SCRAM. */
 bool access_has_scram(const struct access *a);
@@ -142,13 +142,13 @@ struct access_user access_anonymous(struct access *a);
 struct access_user access_read_write(struct access *a);
 
 /* The active user with this name. ST_NOT_FOUND; ST_UNSUPPORTED: use access_log_in with by_certificate. */
-enum status access_find_active(struct access *a, struct str name, struct access_user *out) MUST_USE;
+MUST_USE enum status access_find_active(struct access *a, struct str name, struct access_user *out);
 
 /*
  * As access_find_active, for a name that a certificate has proved. If the embedded log has never had such a user,
  * the result is ACCESS_NO_USER. ST_TOO_BIG: no ACL can have that name.
  */
-enum status access_find_principal(struct access *a, struct str name, struct access_user *out) MUST_USE;
+MUST_USE enum status access_find_principal(struct access *a, struct str name, struct access_user *out);
 
 /*
  * Whether a user may do something now. Any thread; does not block.
@@ -159,11 +159,11 @@ enum status access_find_principal(struct access *a, struct str name, struct acce
  * and the server is allowed, unless an ACL denies it.
  * ST_OK; ST_DENIED; ST_UNAVAILABLE: the user's permissions are not known, so the client should try again.
  */
-enum status access_ask(const struct access_user *user, const struct question *q) MUST_USE;
+MUST_USE enum status access_ask(const struct access_user *user, const struct question *q);
 
 /* access_ask without a name: for the server itself, and for the bridge, which has no ACLs. */
-enum status access_may(const struct access_user *user, enum user_action action, uint32_t stream_id,
-                       uint32_t topic_id) MUST_USE;
+MUST_USE enum status access_may(const struct access_user *user, enum user_action action, uint32_t stream_id,
+                                uint32_t topic_id);
 
 /* Why access_ask has returned ST_DENIED. Any thread; does not block. */
 void access_explain(const struct access_user *user, const struct question *q, struct explanation *out);
@@ -178,7 +178,7 @@ bool access_name_is_taken(const struct access *a, struct str name);
  * Keeps the user of an accepted login from expiring, until one call of access_drop. Any thread; neither
  * blocks. ST_NOT_FOUND: the user has expired since the login, which must be repeated.
  */
-enum status access_hold(const struct access_user *user) MUST_USE;
+MUST_USE enum status access_hold(const struct access_user *user);
 void access_drop(const struct access_user *user);
 
 /*
@@ -197,17 +197,17 @@ bool access_has_users(const struct access *a);
 struct users *access_users(const struct access *a);
 
 /* Parameters as in users/users.h. root is shown with all permissions. ST_NOT_FOUND; ST_NO_MEMORY. */
-enum status access_find_user(const struct access *a, const struct iggy_identifier *id, struct arena *arena,
-                             struct iggy_user_details *out) MUST_USE;
-enum status access_list_users(const struct access *a, struct arena *arena,
-                              struct iggy_get_users_res *out) MUST_USE;
+MUST_USE enum status access_find_user(const struct access *a, const struct iggy_identifier *id,
+                                      struct arena *arena, struct iggy_user_details *out);
+MUST_USE enum status access_list_users(const struct access *a, struct arena *arena,
+                                       struct iggy_get_users_res *out);
 /* ST_NOT_FOUND; ST_DENIED: root; ST_INVALID: invalid name; ST_TOO_BIG: too many permissions; ST_POLICY: too many users; ST_NO_MEMORY; ST_IO. */
-enum status access_change_permissions(const struct access *a, uint32_t user_id, permissions_change_fn *change,
-                                      void *arg) MUST_USE;
-enum status access_scram_iterations(const struct access *a, struct str name,
-                                    int32_t out[SCRAM_MECHANISMS]) MUST_USE;
-enum status access_set_scram(const struct access *a, uint32_t by, struct str name,
-                             const struct scram_update *update) MUST_USE;
+MUST_USE enum status access_change_permissions(const struct access *a, uint32_t user_id,
+                                               permissions_change_fn *change, void *arg);
+MUST_USE enum status access_scram_iterations(const struct access *a, struct str name,
+                                             int32_t out[SCRAM_MECHANISMS]);
+MUST_USE enum status access_set_scram(const struct access *a, uint32_t by, struct str name,
+                                      const struct scram_update *update);
 
 /* Write the metrics of logins (base/metrics.h). Any thread. */
 void access_write_metrics(const struct access *a, FILE *to);

@@ -266,16 +266,12 @@ TEST(every_outcome_is_counted) {
 /* ---- permissions ---- */
 
 /* User 1 may do everything on stream 3, user 2 has the global rights, and nobody else is active. */
-static enum status fake_may(void *ctx, const struct access_user *user, enum user_action action,
-                            uint32_t stream_id, uint32_t topic_id) {
-    (void)ctx;
-    (void)action;
-    (void)topic_id;
+static enum status fake_may(void *, const struct access_user *user, enum user_action, uint32_t stream_id,
+                            uint32_t) {
     return user->id == 2 || (user->id == 1 && stream_id == 3) ? ST_OK : ST_DENIED;
 }
 
-static bool fake_is_active(void *ctx, const struct access_user *user) {
-    (void)ctx;
+static bool fake_is_active(void *, const struct access_user *user) {
     return user->id <= 2;
 }
 

@@ -30,12 +30,12 @@ struct acl_topics {
 };
 
 /* topics: sorted by name; borrowed, and copied into the arena in the other order. ST_NO_MEMORY. */
-enum status acl_topics_init(struct acl_topics *t, uint32_t stream_id, const struct acl_topic *topics,
-                            int32_t count, struct arena *a) MUST_USE;
+MUST_USE enum status acl_topics_init(struct acl_topics *t, uint32_t stream_id, const struct acl_topic *topics,
+                                     int32_t count, struct arena *a);
 
 /* The ACLs that permissions stand for, in the arena; names are borrowed from topics. ST_NO_MEMORY. */
-enum status acls_of(const struct iggy_permissions *p, const struct acl_topics *topics, struct arena *a,
-                    struct acl_entry **out, int32_t *count_out) MUST_USE;
+MUST_USE enum status acls_of(const struct iggy_permissions *p, const struct acl_topics *topics,
+                             struct arena *a, struct acl_entry **out, int32_t *count_out);
 
 /* The operations of an entry that a filter selects. Ignores the principal. */
 uint32_t acl_selected(const struct acl *filter, const struct acl_entry *e);

@@ -24,7 +24,7 @@ struct iggy_access_settings {
 };
 
 /* Blocks for some seconds if the server does not answer. Warns if the gateway's own user lacks a permission. ST_NO_MEMORY. */
-enum status iggy_access_new(const struct iggy_access_settings *settings, struct iggy_access **out) MUST_USE;
+MUST_USE enum status iggy_access_new(const struct iggy_access_settings *settings, struct iggy_access **out);
 void iggy_access_free(struct iggy_access *a); /* after the last call of the source; takes NULL */
 
 extern const struct access_source iggy_access; /* ctx: struct iggy_access */

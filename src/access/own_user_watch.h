@@ -26,8 +26,8 @@ struct own_user_watch_settings {
 };
 
 /* Starts the thread, which first connects after one pause. ST_NO_MEMORY. */
-enum status own_user_watch_new(const struct own_user_watch_settings *settings,
-                               struct own_user_watch **out) MUST_USE;
+MUST_USE enum status own_user_watch_new(const struct own_user_watch_settings *settings,
+                                        struct own_user_watch **out);
 
 /* Waits for a check that is under way, so it can block for some seconds. Takes NULL. */
 void own_user_watch_free(struct own_user_watch *w);

@@ -282,5 +282,5 @@ void peers_clear(struct peers *p, uint64_t address, struct peer_login login) {
     const struct cache_key key = login_key_of(p, address, login);
     cache_remove(&p->logins, cache_find(&p->logins, key));
     if (address != 0)
-        (void)!cache_take(&p->logins, key, 1, PEERS_LOGINS_MAX);
+        (void)cache_take(&p->logins, key, 1, PEERS_LOGINS_MAX);
 }

@@ -32,8 +32,7 @@ static bool has_temporary_folder(const struct config *c) {
     return c->backend == BACKEND_EMBEDDED && c->has_temporary_data_dir;
 }
 
-static int remove_entry(const char *path, const struct stat *facts, int kind, struct FTW *place) {
-    (void)facts, (void)kind, (void)place;
+static int remove_entry(const char *path, const struct stat *, int, struct FTW *) {
     return remove(path);
 }
 

@@ -9,5 +9,5 @@
  * Replaces each port 0 in config with a free port. Call it once, before there are other threads.
  * Returns in both processes, with the exit code of server_run, or 128 plus the signal that killed the server.
  */
-int for_tests_run(struct config *config) MUST_USE;
+MUST_USE int for_tests_run(struct config *config);
 #endif

@@ -51,8 +51,7 @@ enum status image_start_load(struct image_start *s, char **argv, bool has_comman
     return st;
 }
 
-bool image_start_announce(const struct config *config, bool has_http) {
-    (void)has_http;
+bool image_start_announce(const struct config *config, bool) {
     printf(IMAGE_RUN ": ready (in Kafka's log: Transitioning from RECOVERY to RUNNING; Kafka Server started; "
                      "[KafkaServer id=%" PRId64 "] started)\n",
            config->node_id);

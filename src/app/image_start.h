@@ -18,8 +18,8 @@ char **image_start_init(struct image_start *s, char **argv);
  * As config_load. In the image, it also replaces the environment, and creates or removes the marker.
  * out  NULL: only the environment is needed
  */
-enum status image_start_load(struct image_start *s, char **argv, bool has_command, struct config *out,
-                             struct config_report *report) MUST_USE;
+MUST_USE enum status image_start_load(struct image_start *s, char **argv, bool has_command,
+                                      struct config *out, struct config_report *report);
 
 /* For server_run: prints the words of Kafka's log for which the modules of Testcontainers wait. */
 bool image_start_announce(const struct config *config, bool has_http);

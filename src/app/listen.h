@@ -13,5 +13,5 @@ bool listen_is_optional(const struct config *c, enum listen_side side);
 void listen_failed(const struct config *c, enum listen_side side, const char *address, enum status st);
 
 /* Test whether all addresses can be used. A port in use is not an error. Returns false after one error line for each address. */
-bool listen_check(const struct config *c) MUST_USE;
+MUST_USE bool listen_check(const struct config *c);
 #endif

@@ -32,7 +32,7 @@ struct listen_tls {
 };
 
 /* Read the files that c names. Logs one error line on failure; then call listen_tls_release. Blocks. */
-enum status listen_tls_build(struct listen_tls *t, const struct config *c) MUST_USE;
+MUST_USE enum status listen_tls_build(struct listen_tls *t, const struct config *c);
 
 /*
  * Read the files again, for new connections, and log the result. On failure the old files stay in use. Repeats

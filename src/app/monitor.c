@@ -28,8 +28,7 @@ static bool has_lost_log(const struct monitor *m) {
            iggy_backend_has_lost_log(m->parts->backend);
 }
 
-static int write_live(void *user, const struct http_request *r, FILE *to) {
-    (void)r;
+static int write_live(void *user, const struct http_request *, FILE *to) {
     if (has_lost_log(user)) {
         fputs("not live: " LOG_IS_GONE "\n", to);
         return 503;

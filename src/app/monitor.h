@@ -31,7 +31,7 @@ struct monitor {
  * Bind HTTP_ADDR and begin to answer; /ready says "starting". Logs an error if the address cannot be used. If it is the default address, this is only
  * a warning, and the result is ST_OK. Statuses as http_new. c must be valid until monitor_release.
  */
-enum status monitor_start(struct monitor *m, const struct config *c) MUST_USE;
+MUST_USE enum status monitor_start(struct monitor *m, const struct config *c);
 
 /* /ready shows this reason, a static text, until clients are served. */
 void monitor_waits(struct monitor *m, const char *reason);
@@ -52,5 +52,5 @@ void monitor_reload_tls(struct monitor *m);
 void monitor_release(struct monitor *m);
 
 /* For --check-live and --check-ready: print the response of the server at HTTP_ADDR. Returns the exit code, 0 or 1. */
-int monitor_ask(const struct config *c, const char *path) MUST_USE;
+MUST_USE int monitor_ask(const struct config *c, const char *path);
 #endif

@@ -475,7 +475,7 @@ static enum status own_user_check(void *bridge_settings, struct access_login *l)
                 str_equal(l->password, str_of(has_changed ? changed : bridge->password));
     explicit_bzero(changed, sizeof changed);
 
-    (void)!password_check(NULL, l->password);
+    (void)password_check(NULL, l->password);
     return good ? ST_OK : ST_LOGIN_REFUSED;
 }
 

@@ -44,7 +44,7 @@ struct parts {
  * Build everything and bind the listeners. No thread of a loop runs yet. Creates the first Iggy user if there is none, and prints a generated
  * password to stderr. Logs one error line on failure. ST_CANCELED: a signal ended the start.
  */
-enum status parts_build(struct parts *p) MUST_USE;
+MUST_USE enum status parts_build(struct parts *p);
 
 const char *parts_cluster_id(const struct parts *p);
 
@@ -56,5 +56,5 @@ void parts_release(struct parts *p);
  * nothing. A port or a data folder in use is not an error: the other program can release it before the start.
  * Returns false after one error line for each problem.
  */
-bool parts_check(const struct config *config) MUST_USE;
+MUST_USE bool parts_check(const struct config *config);
 #endif

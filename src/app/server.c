@@ -337,8 +337,7 @@ static int wait_for_stop(struct parts *p) {
 
 static struct loop_call drained;
 
-static void server_on_drained(struct op *op) {
-    (void)op;
+static void server_on_drained(struct op *) {
     loop_call_end(&drained);
 }
 

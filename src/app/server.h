@@ -13,5 +13,5 @@
  * (B-50, B-51).
  * on_ready  runs on the calling thread when all listeners serve clients; may be NULL. False fails the start
  */
-int server_run(const struct config *config, bool (*on_ready)(const struct config *, bool has_http)) MUST_USE;
+MUST_USE int server_run(const struct config *config, bool (*on_ready)(const struct config *, bool has_http));
 #endif

@@ -1,5 +1,6 @@
 #include "backend/topic_settings.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -122,10 +123,10 @@ struct str setting_value(struct setting_list settings, struct str key) {
 }
 
 void topic_rules_limit_times(const struct topic_rules *rules, int64_t now_ms, struct batch_limits *limits) {
-    if (rules->append_time || __builtin_add_overflow(now_ms, rules->after_ms_max, &limits->timestamp_max))
+    if (rules->append_time || ckd_add(&limits->timestamp_max, now_ms, rules->after_ms_max))
         limits->timestamp_max = INT64_MAX;
 
     if (rules->append_time || rules->before_ms_max == INT64_MAX ||
-        __builtin_sub_overflow(now_ms, rules->before_ms_max, &limits->timestamp_min))
+        ckd_sub(&limits->timestamp_min, now_ms, rules->before_ms_max))
         limits->timestamp_min = 0;
 }

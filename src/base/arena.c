@@ -1,6 +1,7 @@
 #include "base/arena.h"
 
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -8,11 +9,11 @@
 struct arena_chunk {
     struct arena_chunk *next;
     size_t bytes;
-    _Alignas(max_align_t) uint8_t data[];
+    alignas(max_align_t) uint8_t data[];
 };
 
 #define CHUNK_BYTES_MIN ((size_t)4096)
-#define ALIGNMENT       _Alignof(max_align_t)
+#define ALIGNMENT       alignof(max_align_t)
 
 void arena_init(struct arena *a, void *first, size_t first_bytes, size_t bytes_max) {
     uint8_t *at = first;
@@ -61,7 +62,7 @@ void *arena_take(struct arena *a, size_t size) {
 
 void *arena_take_many(struct arena *a, size_t count, size_t size) {
     size_t bytes;
-    if (__builtin_mul_overflow(count, size, &bytes))
+    if (ckd_mul(&bytes, count, size))
         return NULL;
     return arena_take(a, bytes);
 }

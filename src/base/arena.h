@@ -22,18 +22,18 @@ struct arena {
 void arena_init(struct arena *a, void *first, size_t first_bytes, size_t bytes_max);
 
 /* Zeroed memory, aligned for any type, valid until arena_release. NULL: over bytes_max, or out of memory. */
-void *arena_take(struct arena *a, size_t size) MUST_USE;
+MUST_USE void *arena_take(struct arena *a, size_t size);
 
 /* The same for count elements. NULL also if the product overflows. count 0 gives a valid pointer. */
-void *arena_take_many(struct arena *a, size_t count, size_t size) MUST_USE;
+MUST_USE void *arena_take_many(struct arena *a, size_t count, size_t size);
 #define arena_take_array(a, type, count) ((type *)arena_take_many((a), (size_t)(count), sizeof(type)))
 
 /* A terminated copy of s, never with ptr NULL. len -1: out of memory. */
-struct str arena_text(struct arena *a, struct str s) MUST_USE;
+MUST_USE struct str arena_text(struct arena *a, struct str s);
 
 /* printf into the arena. len -1: out of memory. */
-struct str arena_printf(struct arena *a, const char *format, ...)
-    __attribute__((format(printf, 2, 3))) MUST_USE;
+MUST_USE struct str arena_printf(struct arena *a, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 
 void arena_release(struct arena *a); /* a may be zeroed, or released already */
 #endif

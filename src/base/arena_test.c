@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "testing/test.h"
 
-#define ALIGNMENT _Alignof(max_align_t)
+#define ALIGNMENT alignof(max_align_t)
 
 static bool is_zero(const uint8_t *p, size_t len) {
     for (size_t i = 0; i < len; i++) {
@@ -37,7 +37,7 @@ TEST(arena_memory_is_aligned_zeroed_and_apart) {
 }
 
 TEST(an_arena_uses_the_first_memory_before_it_takes_any) {
-    _Alignas(max_align_t) uint8_t first[64];
+    alignas(max_align_t) uint8_t first[64];
     struct arena a;
     arena_init(&a, first, sizeof first, 4096);
     mem_fail_at(1);
@@ -54,7 +54,7 @@ TEST(an_arena_uses_the_first_memory_before_it_takes_any) {
 
 /* First memory that is too short to be aligned is no memory. */
 TEST(an_arena_stands_a_first_memory_too_short_to_use) {
-    _Alignas(max_align_t) uint8_t first[32];
+    alignas(max_align_t) uint8_t first[32];
     for (size_t skew = 0; skew < 16; skew++) {
         for (size_t len = 0; len < 17; len++) {
             struct arena a;

@@ -3,13 +3,12 @@
 #define BASE_BASE_H
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
 #include <strings.h>
 
-#define MUST_USE                        __attribute__((warn_unused_result))
+#define MUST_USE                        [[nodiscard]]
 #define container_of(ptr, type, member) ((type *)(void *)((char *)(ptr)-offsetof(type, member)))
 #define COUNT_OF(array)                 (sizeof(array) / sizeof((array)[0]))
 
@@ -18,7 +17,7 @@
  * better than writing wrong bytes. The condition is evaluated once. Any thread.
  */
 #define ASSERT_ALWAYS(condition) ((condition) ? (void)0 : assertion_failed(__FILE__, __LINE__, #condition))
-__attribute__((noreturn, cold)) void assertion_failed(const char *file, int line, const char *condition);
+[[noreturn, gnu::cold]] void assertion_failed(const char *file, int line, const char *condition);
 
 /* The result of a call inside this program. Kafka's error codes are in wire/kerr.def. */
 enum status {

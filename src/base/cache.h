@@ -20,7 +20,7 @@ struct cache {
 void *cache_find(const struct cache *c, struct cache_key key);
 
 /* As cache_find, but adds a missing key with a zeroed value of size_bytes. NULL: no memory. */
-void *cache_take(struct cache *c, struct cache_key key, size_t size_bytes, unsigned count_max) MUST_USE;
+MUST_USE void *cache_take(struct cache *c, struct cache_key key, size_t size_bytes, unsigned count_max);
 
 void cache_remove(struct cache *c, void *value); /* takes NULL */
 void cache_release(struct cache *c);             /* leaves an empty table */

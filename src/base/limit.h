@@ -31,7 +31,7 @@ int64_t limit_max(struct limit *l);
 void limit_warn(struct limit *l, struct log_field subject);
 
 /* Whether the amount that a write needs in all exceeds the limit. If so, it calls limit_warn. */
-bool limit_is_exceeded(struct limit *l, int64_t needed, struct log_field subject) MUST_USE;
+MUST_USE bool limit_is_exceeded(struct limit *l, int64_t needed, struct log_field subject);
 
 /* Writes the limit's sample with metric_limit. */
 void limit_write(struct limit *l, int64_t used, FILE *to);

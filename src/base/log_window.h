@@ -39,6 +39,6 @@ uint32_t log_key(uint32_t key, struct str text);
  * with the earlier keys at the same index. now_ms: monotonic. suppressed_out: with true, the number of
  * refused lines since the last written one. Any thread.
  */
-bool log_window_pass(struct log_window *w, const struct log_share shares[LOG_SHARES_MAX], int64_t now_ms,
-                     int64_t *suppressed_out) MUST_USE;
+MUST_USE bool log_window_pass(struct log_window *w, const struct log_share shares[LOG_SHARES_MAX],
+                              int64_t now_ms, int64_t *suppressed_out);
 #endif

@@ -5,20 +5,20 @@
 #include "base/base.h"
 
 /* Not zeroed. NULL: out of memory. */
-void *mem_take(size_t size) MUST_USE;
+MUST_USE void *mem_take(size_t size);
 
 /* Zeroed. NULL: out of memory, or the product overflows. */
-void *mem_take_zeroed(size_t count, size_t size) MUST_USE;
+MUST_USE void *mem_take_zeroed(size_t count, size_t size);
 
 /* As realloc: if it returns NULL, ptr is still valid. */
-void *mem_grow(void *ptr, size_t size) MUST_USE;
+MUST_USE void *mem_grow(void *ptr, size_t size);
 
 /* Make room for `needed` elements in an array that grows by doubling. array: address of its pointer. False: out of memory, and nothing has changed. */
-bool mem_reserve(void *array, int32_t *room, int32_t needed, size_t element_bytes) MUST_USE;
+MUST_USE bool mem_reserve(void *array, int32_t *room, int32_t needed, size_t element_bytes);
 #define MEM_RESERVE(array, room, needed) mem_reserve(&(array), &(room), (needed), sizeof *(array))
 
 /* A terminated copy; "" for a null string (len -1). NULL: out of memory. */
-char *mem_text(struct str s) MUST_USE;
+MUST_USE char *mem_text(struct str s);
 
 void mem_free(void *ptr); /* takes NULL */
 

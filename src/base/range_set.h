@@ -27,6 +27,6 @@ void range_set_cut(struct range_set *s, int64_t from);
 int64_t range_set_end(const struct range_set *s);
 
 /* The highest part of `within` that the set lacks. False: it lacks none. */
-bool range_set_last_missing(const struct range_set *s, struct number_range within,
-                            struct number_range *out) MUST_USE;
+MUST_USE bool range_set_last_missing(const struct range_set *s, struct number_range within,
+                                     struct number_range *out);
 #endif

@@ -25,10 +25,10 @@ struct scram_keys {
 };
 
 /* Computes the two keys; the caller has set iterations and salt. Takes some milliseconds. ST_NO_MEMORY. */
-enum status scram_keys_make(const struct scram_mechanism *m, struct str password,
-                            struct scram_keys *keys) MUST_USE;
+MUST_USE enum status scram_keys_make(const struct scram_mechanism *m, struct str password,
+                                     struct scram_keys *keys);
 
 /* The same, fast, from SaltedPassword (RFC 5802), which has m->hash_bytes. ST_NO_MEMORY. */
-enum status scram_keys_derive(const struct scram_mechanism *m, const uint8_t *salted,
-                              struct scram_keys *keys) MUST_USE;
+MUST_USE enum status scram_keys_derive(const struct scram_mechanism *m, const uint8_t *salted,
+                                       struct scram_keys *keys);
 #endif

@@ -13,7 +13,7 @@ struct sorted {
 };
 
 /* Room for this many more rows. ST_NO_MEMORY. */
-enum status sorted_reserve(struct sorted *s, size_t more) MUST_USE;
+MUST_USE enum status sorted_reserve(struct sorted *s, size_t more);
 
 /* Index of the first row that does not come before key; count: there is none. compare gets the row itself. */
 size_t sorted_place(const struct sorted *s, compare_fn *compare, const void *key);

@@ -6,9 +6,5 @@
  * Exempts a buffer of kilobytes in a function that runs for each request or write. The function must read
  * only the elements that it has written.
  */
-#if __has_attribute(uninitialized)
 #define NOT_ZEROED __attribute__((uninitialized))
-#else
-#define NOT_ZEROED
-#endif
 #endif

@@ -25,16 +25,16 @@ struct wbuf {
 void wbuf_init(struct wbuf *w, size_t bytes_max);
 
 /* Append a copy. ST_TOO_BIG: over bytes_max; ST_NO_MEMORY. After an error only wbuf_release is allowed, also below. */
-enum status wbuf_put(struct wbuf *w, const void *ptr, size_t len) MUST_USE;
+MUST_USE enum status wbuf_put(struct wbuf *w, const void *ptr, size_t len);
 
 /* Append a big-endian integer of 1 to 8 bytes. Statuses as wbuf_put. */
-enum status wbuf_put_be(struct wbuf *w, uint64_t value, unsigned width) MUST_USE;
+MUST_USE enum status wbuf_put_be(struct wbuf *w, uint64_t value, unsigned width);
 
 /* Append len bytes, at most 64, which the caller fills in later. NULL: an error as in wbuf_put. */
-uint8_t *wbuf_reserve(struct wbuf *w, size_t len) MUST_USE;
+MUST_USE uint8_t *wbuf_reserve(struct wbuf *w, size_t len);
 
 /* Append memory that stays valid until the buffer is released. Short pieces are copied. Statuses as wbuf_put. */
-enum status wbuf_borrow(struct wbuf *w, const void *ptr, size_t len) MUST_USE;
+MUST_USE enum status wbuf_borrow(struct wbuf *w, const void *ptr, size_t len);
 
 /* Copy all w->bytes to out. */
 void wbuf_flatten(const struct wbuf *w, uint8_t *out);

@@ -91,8 +91,8 @@ struct cluster_events {
 };
 
 /* events: borrowed until cluster_free. ST_INVALID: the listeners do not fit into a record; ST_NO_MEMORY. */
-enum status cluster_new(const struct cluster_settings *settings, struct cluster_events *events,
-                        struct cluster_state **out) MUST_USE;
+MUST_USE enum status cluster_new(const struct cluster_settings *settings, struct cluster_events *events,
+                                 struct cluster_state **out);
 
 /* Release all slots, then append BYE. The caller limits its wait for CLUSTER_STOPPED. */
 void cluster_stop(struct cluster_state *c);
@@ -183,7 +183,7 @@ struct cluster_write {
 };
 
 /* Only ST_OK leads to done, and never inside this call. ST_NOT_COORDINATOR: wrong tenure; ST_TOO_BIG. */
-enum status cluster_write(struct cluster_state *c, struct cluster_write *write) MUST_USE;
+MUST_USE enum status cluster_write(struct cluster_state *c, struct cluster_write *write);
 
 /* The answer to `leaving`: the slot is released when its open writes are done. Otherwise no effect. */
 void cluster_flushed(struct cluster_state *c, int32_t slot);

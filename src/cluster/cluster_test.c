@@ -509,8 +509,7 @@ TEST(claims_without_writes_push_no_key_out_of_the_log) {
     end_calm();
 }
 
-static void note_status(struct cluster_write *write, enum status status) {
-    (void)write;
+static void note_status(struct cluster_write *, enum status status) {
     sim.last_status = status;
 }
 

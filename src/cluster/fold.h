@@ -18,7 +18,7 @@ void fold_init(struct slot_fold *f);
 void fold_clear(struct slot_fold *f); /* frees all memory; the fold stays usable */
 
 /* The record has counted if it is the head afterwards. After ST_NO_MEMORY the fold must be cleared. */
-enum status fold_step(struct slot_fold *f, const struct cluster_record *r) MUST_USE;
+MUST_USE enum status fold_step(struct slot_fold *f, const struct cluster_record *r);
 
 /* The offset from which a reader gets the same table; -1: nothing was read. */
 int64_t fold_base(const struct slot_fold *f);
@@ -41,7 +41,7 @@ struct fold_search {
     bool is_partial;         /* keys from before the start may be lost */
 };
 
-enum status fold_search_step(struct fold_search *s,
-                             const struct cluster_record *r) MUST_USE; /* ST_NO_MEMORY */
+MUST_USE enum status fold_search_step(struct fold_search *s,
+                                      const struct cluster_record *r); /* ST_NO_MEMORY */
 void fold_search_release(struct fold_search *s);
 #endif

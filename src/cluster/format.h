@@ -53,8 +53,8 @@ struct cluster_record {
  * Checks the body too, which stays borrowed.
  * ST_UNSUPPORTED: a later version; ST_INVALID: a message of another program; ST_CORRUPT.
  */
-enum status format_decode(int32_t partition, const struct cluster_message *message,
-                          struct cluster_record *out) MUST_USE;
+MUST_USE enum status format_decode(int32_t partition, const struct cluster_message *message,
+                                   struct cluster_record *out);
 
 /* Take the next element from a body. False: no whole, valid element is left. */
 bool format_next_change(struct bytes *body, struct slot_change *out);

@@ -48,7 +48,7 @@ struct cluster_presence {
 };
 
 /* p is zeroed. Statuses as cluster_new; release p also after an error. */
-enum status presence_init(struct cluster_presence *p, struct cluster_context *x) MUST_USE;
+MUST_USE enum status presence_init(struct cluster_presence *p, struct cluster_context *x);
 void presence_release(struct cluster_presence *p);
 
 /* As cluster_is_changing. */

@@ -55,7 +55,7 @@ struct cluster_request log_reader_read_last(struct log_reader *reader, int32_t c
  * Encodes a record of this gateway with the next serial, and returns room for more_bytes of body. Pass the
  * end of the body to log_reader_append. NULL: out of memory; the reader pauses.
  */
-uint8_t *log_reader_compose(struct log_reader *reader, struct cluster_record r, int64_t more_bytes) MUST_USE;
+MUST_USE uint8_t *log_reader_compose(struct log_reader *reader, struct cluster_record r, int64_t more_bytes);
 struct cluster_request log_reader_append(struct log_reader *reader, const uint8_t *end);
 
 /* The answers, as in cluster.h. */

@@ -78,7 +78,7 @@ struct sim_world {
 extern struct sim_world sim;
 
 #define SIM_CHECK(condition) ((condition) ? (void)0 : sim_fail(#condition, __FILE__, __LINE__))
-__attribute__((noreturn)) void sim_fail(const char *condition, const char *file, int line);
+[[noreturn]] void sim_fail(const char *condition, const char *file, int line);
 
 /* A world without faults or gateways, with default times and small sizes. */
 void sim_begin(uint64_t seed);

@@ -40,7 +40,7 @@ struct cluster_roster {
 void roster_release(struct cluster_roster *roster);
 
 /* Copies the listeners and the rack from a record's body. ST_NO_MEMORY. */
-enum status roster_row_describe(struct roster_row *row, struct bytes body) MUST_USE;
+MUST_USE enum status roster_row_describe(struct roster_row *row, struct bytes body);
 
 /* Whether `a` keeps the node id against its twin `b`, once both have sent HELLO. */
 bool roster_row_outranks(const struct roster_row *a, const struct roster_row *b);

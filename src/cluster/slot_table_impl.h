@@ -30,8 +30,8 @@ void slot_table_init(struct slot_table *t);
 void slot_table_clear(struct slot_table *t); /* frees all memory; the table stays usable */
 
 /* ST_NO_MEMORY: nothing has changed. */
-enum status slot_table_apply(struct slot_table *t, const struct slot_change *change,
-                             struct slot_origin origin) MUST_USE;
+MUST_USE enum status slot_table_apply(struct slot_table *t, const struct slot_change *change,
+                                      struct slot_origin origin);
 
 /* The bytes that a change would add to the table; at least 0. */
 int64_t slot_table_growth(const struct slot_table *t, const struct slot_change *change);

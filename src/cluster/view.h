@@ -26,7 +26,7 @@ struct cluster_view {
 int32_t view_encode(const struct cluster_view *v, bool is_proposal, uint8_t out[VIEW_BYTES_MAX]);
 
 /* False: the bytes are no view. */
-bool view_decode(struct bytes in, struct cluster_view *out, bool *is_proposal_out) MUST_USE;
+MUST_USE bool view_decode(struct bytes in, struct cluster_view *out, bool *is_proposal_out);
 
 bool view_has(const struct cluster_view *v, int32_t node_id);
 

@@ -16,7 +16,7 @@ struct slot_writes {
 void writes_init(struct slot_writes *w, struct cluster_context *x, const struct slot_fold *fold);
 
 /* ST_TOO_BIG. */
-enum status writes_add(struct slot_writes *w, struct cluster_write *write) MUST_USE;
+MUST_USE enum status writes_add(struct slot_writes *w, struct cluster_write *write);
 
 bool writes_are_open(const struct slot_writes *w);
 

@@ -106,8 +106,8 @@ struct config_report {
  * report             with ST_INVALID: one message for each error, with the setting, its value (never a secret) and the allowed values
  * Also returns ST_NO_MEMORY.
  */
-enum status config_load(char **argv, char **environment, struct config *out,
-                        struct config_report *report) MUST_USE;
+MUST_USE enum status config_load(char **argv, char **environment, struct config *out,
+                                 struct config_report *report);
 
 /* Valid settings that are probably a mistake, or a risk. c must be loaded. */
 void config_warnings(const struct config *c, struct config_report *report);

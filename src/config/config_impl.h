@@ -127,7 +127,7 @@ int config_find_backend_cause(const struct config *c, const char **backend_out);
 bool config_has_value(const struct config *c, int v);
 
 /* config_backend.c: ST_OK: the directory has an embedded log. ST_NOT_FOUND; ST_IO: it is unreadable. Blocks. */
-enum status config_find_log(const char *data_dir) MUST_USE;
+MUST_USE enum status config_find_log(const char *data_dir);
 
 /* config_backend.c: whether the directory has files of Apache Kafka. Blocks. */
 bool config_has_kafka_files(const char *data_dir);

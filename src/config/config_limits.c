@@ -1,5 +1,6 @@
 /* Numbers that Kafka accepts, but that are outside the limits in config.def. The nearest one counts. */
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <sys/param.h>
 
 #include "config/config_impl.h"
@@ -30,7 +31,7 @@ static bool number_read(const struct value_type *type, const char *text, int64_t
         return quantity_parse(text, type->kind == VALUE_SIZE ? QUANTITY_BYTES : type->unit, out);
 
     if (quantity_parse(text, QUANTITY_SECS, out))
-        return !__builtin_mul_overflow(*out, 1000, out);
+        return !ckd_mul(out, *out, 1000);
     return quantity_parse(text, QUANTITY_MS, out);
 }
 

@@ -5,5 +5,5 @@
 #include "iggy_client/password.h"
 
 /* An iggy_password_read_fn: the first line of a regular file, after text_clean. */
-bool password_file_reread(const char *path, char out[IGGY_OWN_PASSWORD_BYTES]) MUST_USE;
+MUST_USE bool password_file_reread(const char *path, char out[IGGY_OWN_PASSWORD_BYTES]);
 #endif

@@ -1,6 +1,7 @@
 #include "config/quantity.h"
 
 #include <ctype.h>
+#include <stdckdint.h>
 
 #define EXPONENT_MAX 18
 
@@ -48,8 +49,7 @@ static int64_t suffix_factor(const char *suffix, enum quantity_unit unit) {
 static int digits_take(const char **at, int sign, int64_t *number) {
     int count = 0;
     for (; isdigit((unsigned char)**at); count++) {
-        if (__builtin_mul_overflow(*number, 10, number) ||
-            __builtin_add_overflow(*number, sign * (**at - '0'), number))
+        if (ckd_mul(number, *number, 10) || ckd_add(number, *number, sign * (**at - '0')))
             return 0;
         *at += (*at)[1] == '_' && isdigit((unsigned char)(*at)[2]) ? 2 : 1;
     }
@@ -91,16 +91,16 @@ bool quantity_parse(const char *text, enum quantity_unit unit, int64_t *out) {
 
     if (*at) {
         const int64_t factor = suffix_factor(at + strspn(at, " "), unit);
-        if (!factor || __builtin_mul_overflow(number, factor, &number))
+        if (!factor || ckd_mul(&number, number, factor))
             return false;
         divisor = unit == QUANTITY_MINUTES ? 60000 : unit == QUANTITY_SECS ? 1000 : 1;
     }
 
     for (; exponent > 0; exponent--)
-        if (__builtin_mul_overflow(number, 10, &number))
+        if (ckd_mul(&number, number, 10))
             return false;
     for (; exponent < 0; exponent++)
-        if (__builtin_mul_overflow(divisor, 10, &divisor))
+        if (ckd_mul(&divisor, divisor, 10))
             return false;
 
     assert(divisor > 0);

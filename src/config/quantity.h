@@ -15,5 +15,5 @@ enum quantity_unit {
 };
 
 /* False: text is malformed or ambiguous, or the result is not a whole int64_t. Nothing is rounded. */
-bool quantity_parse(const char *text, enum quantity_unit unit, int64_t *out) MUST_USE;
+MUST_USE bool quantity_parse(const char *text, enum quantity_unit unit, int64_t *out);
 #endif

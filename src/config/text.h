@@ -21,10 +21,10 @@ const char *text_flaw(struct str typed);
  * why_out  on failure: the cause, a constant
  * ST_INVALID: the content is not text; ST_NO_MEMORY
  */
-enum status text_decode(struct bytes content, char **out, const char **why_out) MUST_USE;
+MUST_USE enum status text_decode(struct bytes content, char **out, const char **why_out);
 
 /* As text_decode, for a file or a pipe. ST_INVALID also: it is not readable, or too large. Blocks. */
-enum status text_file_read(const char *path, char **out, const char **why_out) MUST_USE;
+MUST_USE enum status text_file_read(const char *path, char **out, const char **why_out);
 
 /* Erases the text first, because it can hold a password. Takes NULL. */
 void text_free(char *text);

@@ -13,6 +13,6 @@
  * reason_out  on failure one sentence, with path and line if possible
  * Returns ST_OK, ST_INVALID or ST_NO_MEMORY. Blocks.
  */
-enum status topic_map_load(const char *path, const char *default_stream, struct topic_map *out,
-                           char reason_out[TOPIC_MAP_REASON_BYTES]) MUST_USE;
+MUST_USE enum status topic_map_load(const char *path, const char *default_stream, struct topic_map *out,
+                                    char reason_out[TOPIC_MAP_REASON_BYTES]);
 #endif

@@ -55,8 +55,7 @@ static bool parse_choice(const struct value_type *type, const char *text, void *
     return false;
 }
 
-static bool parse_fsync(const struct value_type *type, const char *text, void *field) {
-    (void)type;
+static bool parse_fsync(const struct value_type *, const char *text, void *field) {
     static const struct {
         const char *name;
         enum fsync_policy policy;
@@ -80,8 +79,7 @@ static bool parse_text(const struct value_type *type, const char *text, void *fi
     return within(type, (int64_t)strlen(text));
 }
 
-static bool parse_file(const struct value_type *type, const char *text, void *field) {
-    (void)type;
+static bool parse_file(const struct value_type *, const char *text, void *field) {
     *(const char **)field = text;
 
     struct stat file;
@@ -92,8 +90,7 @@ static bool parse_file(const struct value_type *type, const char *text, void *fi
     return access(text, R_OK) == 0;
 }
 
-static bool parse_address(const struct value_type *type, const char *text, void *field) {
-    (void)type;
+static bool parse_address(const struct value_type *, const char *text, void *field) {
     const struct address a = address_parse(text);
     *(const char **)field = text;
     return a.family != AF_UNSPEC && a.port >= 0;
@@ -119,8 +116,7 @@ static bool parse_host(const struct value_type *type, const char *text, void *fi
     return within(type, (int64_t)len) && (is_ip ? !address_is_wildcard(text) : is_host_name(str_of(text)));
 }
 
-static bool parse_host_and_port(const struct value_type *type, const char *text, void *field) {
-    (void)type;
+static bool parse_host_and_port(const struct value_type *, const char *text, void *field) {
     const struct address a = address_parse(text);
     *(const char **)field = text;
     return a.port >= 0 && (a.family != AF_UNSPEC || is_host_name(a.host));

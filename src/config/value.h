@@ -51,8 +51,8 @@ struct value_type {
  * why   VALUE_WHY_BYTES; the cause of ST_INVALID
  * Also returns ST_NO_MEMORY.
  */
-enum status value_clean(const struct value_type *type, const char *typed, const char *home, char **out,
-                        char *why) MUST_USE;
+MUST_USE enum status value_clean(const struct value_type *type, const char *typed, const char *home,
+                                 char **out, char *why);
 
 /* Names a part of the path that only a shell understands. NULL: the path is plain. */
 const char *value_path_flaw(const char *path);
@@ -65,7 +65,7 @@ const char *value_host_ip(struct str host);
  * text  clean; a text in *field points into it
  * why   VALUE_WHY_BYTES; for ST_INVALID: "must be ..."
  */
-enum status value_parse(const struct value_type *type, const char *text, void *field, char *why) MUST_USE;
+MUST_USE enum status value_parse(const struct value_type *type, const char *text, void *field, char *why);
 
 /* The placeholder for a value in --help: "NUMBER", "IP:PORT", "a|b". */
 const char *value_placeholder(const struct value_type *type);

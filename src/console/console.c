@@ -103,9 +103,8 @@ static void console_leave(struct console *c) {
 /* ---- logins ---- */
 
 static int visit_log_in(void *visit, const struct http_request *r, struct str name, struct str password,
-                        FILE *to) {
+                        FILE *) {
     struct visit *v = visit;
-    (void)to;
 
     /* A web page could have sent this login, by DNS rebinding (http.h). */
     int status = 401;

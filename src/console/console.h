@@ -22,7 +22,7 @@ struct console_settings {
 };
 
 /* ST_NO_MEMORY. */
-enum status console_new(struct console **out) MUST_USE;
+MUST_USE enum status console_new(struct console **out);
 void console_free(struct console *c); /* takes NULL; a started console must be stopped first */
 
 /* The API answers between these two calls. console_stop waits for running requests, some seconds at most. */

@@ -27,8 +27,8 @@ struct query {
 };
 
 /* False: reason_out says why; it may repeat bytes of the request. */
-bool query_read(const struct query_rules *rules, const struct http_pair *pairs, int pairs_count,
-                struct query *out, char reason_out[QUERY_REASON_BYTES]) MUST_USE;
+MUST_USE bool query_read(const struct query_rules *rules, const struct http_pair *pairs, int pairs_count,
+                         struct query *out, char reason_out[QUERY_REASON_BYTES]);
 
 /* Whether a name contains q->search, with ASCII letters in any case. */
 bool query_matches(const struct query *q, struct str name);

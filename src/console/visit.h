@@ -30,7 +30,7 @@ json_t *visit_refuse(struct visit *v, int status, const char *format, ...)
 json_t *visit_fail(struct visit *v, enum status st, const char *subject);
 
 /* Zeroed memory of the visit. NULL: the visit has failed. */
-void *visit_take(struct visit *v, int64_t count, size_t size_bytes) MUST_USE;
+MUST_USE void *visit_take(struct visit *v, int64_t count, size_t size_bytes);
 
 /* The decisions of the Kafka port. If the user's rights are not known, the visit fails. */
 bool visit_may(struct visit *v, enum right right, struct str name);
@@ -47,8 +47,8 @@ const struct snapshot *visit_snapshot(struct visit *v, enum survey_kind kind, bo
 json_t *visit_taken_at(const struct visit *v);
 
 /* Looks a topic up as the user, and never creates it. Statuses as in backend.h. */
-enum status visit_find_topic(struct visit *v, struct str name, bool with_settings,
-                             struct backend_topic *out) MUST_USE;
+MUST_USE enum status visit_find_topic(struct visit *v, struct str name, bool with_settings,
+                                      struct backend_topic *out);
 
 /* Measures topics now, as the user. names: sorted, each once. A failure gives no topics. */
 struct backend_usage visit_measure(struct visit *v, const struct str *names, int32_t count);

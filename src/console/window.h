@@ -15,8 +15,8 @@ struct records_found {
  * The first or the last records of the offsets from `from` to before `until`. v->query has the partition,
  * the search and the limits. After a failure, out has what was found before it. Statuses as in backend.h.
  */
-enum status window_find_first(struct visit *v, int64_t from, int64_t until,
-                              struct records_found *out) MUST_USE;
-enum status window_find_last(struct visit *v, int64_t from, int64_t until,
-                             struct records_found *out) MUST_USE;
+MUST_USE enum status window_find_first(struct visit *v, int64_t from, int64_t until,
+                                       struct records_found *out);
+MUST_USE enum status window_find_last(struct visit *v, int64_t from, int64_t until,
+                                      struct records_found *out);
 #endif

@@ -53,21 +53,21 @@ enum group_outcome consumer_check_fetch(const struct group *g, const struct grou
  * A classic group becomes a consumer group. GROUP_ID_NOT_FOUND: impossible, and problem_out says why;
  * GROUP_NOT_AVAILABLE. After an error nothing has changed.
  */
-enum group_outcome migrate_to_consumer(struct group *g, const char **problem_out) MUST_USE;
+MUST_USE enum group_outcome migrate_to_consumer(struct group *g, const char **problem_out);
 /* A group with only classic members becomes a classic group. Without memory, nothing changes. */
 void migrate_to_classic(struct group *g);
 
 /* JoinGroup and SyncGroup of classic members. GROUP_OK: the call has ended. */
-enum group_outcome consumer_join(struct group *g, struct group_join *join) MUST_USE;
-enum group_outcome consumer_sync(struct group_member *m, struct group_sync *sync) MUST_USE;
+MUST_USE enum group_outcome consumer_join(struct group *g, struct group_join *join);
+MUST_USE enum group_outcome consumer_sync(struct group_member *m, struct group_sync *sync);
 /* Whether the member has to join again for its next step. Begins its time limit. */
 bool consumer_must_rejoin(struct group_member *m);
 
 /* --- consumer_topics.c --------------------------------------------------------------------------------------------------------- */
 
 /* References to names in any order, with repetitions. False: out of memory. */
-bool subscribed_names_make(struct group *g, const struct str *names, int32_t count,
-                           struct subscribed_names *out) MUST_USE;
+MUST_USE bool subscribed_names_make(struct group *g, const struct str *names, int32_t count,
+                                    struct subscribed_names *out);
 void subscribed_names_drop(struct group *g, struct subscribed_names *names); /* takes zeroed ones */
 static inline bool subscribed_names_equal(const struct subscribed_names *a,
                                           const struct subscribed_names *b) {
@@ -75,12 +75,12 @@ static inline bool subscribed_names_equal(const struct subscribed_names *a,
 }
 
 /* GROUP_OK, GROUP_INVALID_REGULAR_EXPRESSION, GROUP_NOT_AVAILABLE. */
-enum group_outcome consumer_pattern_check(const struct coordinator *c, struct str text) MUST_USE;
+MUST_USE enum group_outcome consumer_pattern_check(const struct coordinator *c, struct str text);
 /* A new pattern without subscribers, unchecked. NULL: out of memory. */
-struct consumer_pattern *consumer_pattern_add(struct group *g, struct str text) MUST_USE;
+MUST_USE struct consumer_pattern *consumer_pattern_add(struct group *g, struct str text);
 /* The pattern for one more member. Also GROUP_MAX_SIZE_REACHED. */
-enum group_outcome consumer_pattern_ref(struct group *g, struct str text,
-                                        struct consumer_pattern **out) MUST_USE;
+MUST_USE enum group_outcome consumer_pattern_ref(struct group *g, struct str text,
+                                                 struct consumer_pattern **out);
 void consumer_pattern_unref(struct group *g, struct consumer_pattern *p); /* takes NULL */
 
 /* All names that a member subscribes to, by name or by pattern, sorted, without repetitions. Begin with {m}. */
@@ -94,11 +94,11 @@ struct subscribed_name *member_topics_next(struct member_topics *it); /* NULL: n
  * Looks up all patterns and names. Sets change if a topic was created, deleted, recreated or grew; its topic
  * is valid until a subscription changes. False: out of memory, to be repeated.
  */
-bool consumer_refresh(struct group *g, struct rebalance_reason *change) MUST_USE;
+MUST_USE bool consumer_refresh(struct group *g, struct rebalance_reason *change);
 /* False: it is not known yet whether all topics exist that members subscribe to. */
 bool consumer_topics_known(const struct group *g);
 /* The topic with room for its partitions; new if necessary. NULL: out of memory. */
-struct consumer_topic *consumer_topic_open(struct group *g, const struct group_topic *found) MUST_USE;
+MUST_USE struct consumer_topic *consumer_topic_open(struct group *g, const struct group_topic *found);
 /* Frees topics without subscribers and owners. The members' targets must not have any of their partitions. */
 void consumer_topics_tidy(struct group *g);
 struct consumer_topic *consumer_topic_find(const struct group *g, const struct uuid *id); /* NULL: none */
@@ -118,8 +118,8 @@ void partitions_release(struct group *g, struct partitions *p);
  * Moves the member one step towards its target, as far as the partitions allow that its client still owns (count -1: not said).
  * Sets changed if `assigned` changes. False: out of memory, and nothing changed.
  */
-bool consumer_reconcile(struct group_member *m, const struct group_topic_parts *owned, int32_t owned_count,
-                        bool *changed) MUST_USE;
+MUST_USE bool consumer_reconcile(struct group_member *m, const struct group_topic_parts *owned,
+                                 int32_t owned_count, bool *changed);
 /* Whether all partitions that the client owns are assigned to the member. */
 bool consumer_owns_only_assigned(const struct group_member *m, const struct group_topic_parts *owned,
                                  int32_t owned_count);
@@ -132,5 +132,5 @@ struct str assignor_name(enum assignor assignor);
 enum assignor assignor_named(struct str name);          /* ASSIGNOR_NONE: unknown */
 enum assignor consumer_assignor(const struct group *g); /* the one that most members ask for */
 /* New targets for all members. False: out of memory, and nothing changed. */
-bool consumer_assign(struct group *g) MUST_USE;
+MUST_USE bool consumer_assign(struct group *g);
 #endif

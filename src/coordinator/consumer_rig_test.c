@@ -33,8 +33,7 @@ static struct group_topic *topic_named(struct str name, bool make) {
     return NULL;
 }
 
-static bool find(void *ctx, struct str name, struct group_topic *out) {
-    (void)ctx;
+static bool find(void *, struct str name, struct group_topic *out) {
     const struct group_topic *t = topic_named(name, false);
     if (!t || t->parts_count == 0)
         return false;
@@ -47,8 +46,7 @@ static bool matches(const regex_t *re, const char *name) {
     return regexec(re, name, 1, &all, 0) == 0 && all.rm_so == 0 && name[all.rm_eo] == 0;
 }
 
-static enum group_pattern pattern_find(void *ctx, struct str pattern, struct group_matches *out) {
-    (void)ctx;
+static enum group_pattern pattern_find(void *, struct str pattern, struct group_matches *out) {
     char copy[TEXT_SIZE];
     regex_t re;
     snprintf(copy, sizeof copy, "%.*s", pattern.len, pattern.ptr);

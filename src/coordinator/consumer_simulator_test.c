@@ -125,8 +125,7 @@ static struct uuid topic_id(int topic, int32_t version) {
     return id;
 }
 
-static bool find_topic(void *ctx, struct str name, struct group_topic *out) {
-    (void)ctx;
+static bool find_topic(void *, struct str name, struct group_topic *out) {
     for (int i = 0; i < TOPICS; i++) {
         if (str_equal(name, str_of(topic_names[i])) && sim.parts[i] > 0) {
             *out = (struct group_topic){topic_id(i, sim.versions[i]), sim.parts[i]};
@@ -143,9 +142,8 @@ static int topics_there(void) {
     return there;
 }
 
-static enum group_pattern find_pattern(void *ctx, struct str pattern, struct group_matches *out) {
+static enum group_pattern find_pattern(void *, struct str pattern, struct group_matches *out) {
     static struct str names[TOPICS];
-    (void)ctx;
     size_t which = 1;
     while (!str_equal(pattern, str_of(patterns[which].text)))
         which++;

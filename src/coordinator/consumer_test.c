@@ -30,8 +30,7 @@ TEST(a_first_member_has_everything_at_once) {
 
 static struct group_times own_times; /* of group "g" */
 
-static void times_find(void *ctx, struct str group, struct group_times *times) {
-    (void)ctx;
+static void times_find(void *, struct str group, struct group_times *times) {
     if (str_equal(group, STR("g")))
         *times = own_times;
 }

@@ -60,7 +60,7 @@ enum status coordinator_new(const struct coordinator_settings *settings, struct 
 
 /* Stands before each block. */
 struct counted {
-    _Alignas(max_align_t) size_t size;
+    alignas(max_align_t) size_t size;
 };
 
 bool limit_refuses(const struct coordinator_settings *s, enum group_limit limit, bool is_exceeded) {

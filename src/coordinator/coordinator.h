@@ -154,7 +154,7 @@ struct coordinator_settings {
 void coordinator_settings_default(struct coordinator_settings *out);
 
 /* An empty coordinator. It copies the settings. ST_NO_MEMORY; ST_INVALID: no random, or a limit is 0 or less. */
-enum status coordinator_new(const struct coordinator_settings *settings, struct coordinator **out) MUST_USE;
+MUST_USE enum status coordinator_new(const struct coordinator_settings *settings, struct coordinator **out);
 
 /* Waiting calls end with GROUP_NOT_COORDINATOR. Takes NULL. */
 void coordinator_free(struct coordinator *c);
@@ -169,8 +169,8 @@ int64_t coordinator_tick(struct coordinator *c, int64_t now_ms);
 int64_t coordinator_due_ms(const struct coordinator *c);
 
 /* The group as versioned bytes in the arena; length 0: no such group. Not after the shutdown. ST_NO_MEMORY. */
-enum status coordinator_export(const struct coordinator *c, struct str group, struct arena *arena,
-                               struct bytes *out) MUST_USE;
+MUST_USE enum status coordinator_export(const struct coordinator *c, struct str group, struct arena *arena,
+                                        struct bytes *out);
 
 /* False also for an unknown group. */
 bool coordinator_has_members(const struct coordinator *c, struct str group);
@@ -179,8 +179,8 @@ bool coordinator_has_members(const struct coordinator *c, struct str group);
  * Creates or replaces a group from an export. Its members get a whole session. The limits on the numbers of
  * groups and members do not apply. ST_CORRUPT; ST_UNSUPPORTED: a newer version; ST_NO_MEMORY, also at bytes_max.
  */
-enum status coordinator_restore(struct coordinator *c, struct str group, struct bytes state,
-                                int64_t now_ms) MUST_USE;
+MUST_USE enum status coordinator_restore(struct coordinator *c, struct str group, struct bytes state,
+                                         int64_t now_ms);
 
 /* The results of `place` have changed. Drops the groups of other servers, and ends their waiting calls. */
 void coordinator_moved(struct coordinator *c, int64_t now_ms);

@@ -200,19 +200,19 @@ bool limit_refuses(const struct coordinator_settings *s, enum group_limit limit,
 int32_t rebalance_ms_allowed(const struct group *g, int32_t asked_ms);
 
 /* Zeroed memory that counts towards bytes_max. NULL: over the limit, or out of memory. counted_free takes NULL. */
-void *counted_alloc(struct coordinator *c, size_t size) MUST_USE;
-void *counted_copy(struct coordinator *c, const void *from, int32_t len) MUST_USE;
+MUST_USE void *counted_alloc(struct coordinator *c, size_t size);
+MUST_USE void *counted_copy(struct coordinator *c, const void *from, int32_t len);
 void counted_free(struct coordinator *c, const void *ptr);
 
 /* Tables of structs that begin with their name, a struct str. named_new allocates such a struct with a copy of the name behind it. */
-void *named_new(struct coordinator *c, size_t size, struct str name) MUST_USE;
+MUST_USE void *named_new(struct coordinator *c, size_t size, struct str name);
 void *named_find(const struct sorted *table, struct str name); /* NULL: none */
 void named_put(struct sorted *table, void *row);               /* after sorted_reserve */
 void named_take(struct sorted *table, const void *row);
 
 /* Begins a call and handles deadlines. False: the call has ended, because of a stop or the group's place. */
-bool group_call_begin(struct coordinator *c, struct group_call *call, struct str group,
-                      int64_t now_ms) MUST_USE;
+MUST_USE bool group_call_begin(struct coordinator *c, struct group_call *call, struct str group,
+                               int64_t now_ms);
 /* The last step after group_call_begin: handles deadlines that the call made due. */
 void group_call_return(struct coordinator *c);
 /* Runs done, whether the call waited or not. */
@@ -224,10 +224,10 @@ void group_call_wait(struct group_member *m, struct group_call *call);
 
 struct group *group_find(const struct coordinator *c, struct str id); /* NULL: none */
 /* A new group; an Empty one with the same id is removed (D11-96). At groups_max or half of bytes_max, it takes the place of other Empty groups (D11-21, D11-80). */
-enum group_outcome group_create(struct coordinator *c, struct str id, enum group_type type,
-                                struct group **out) MUST_USE;
+MUST_USE enum group_outcome group_create(struct coordinator *c, struct str id, enum group_type type,
+                                         struct group **out);
 /* An Empty classic group with an unused id, regardless of groups_max. NULL: out of memory. */
-struct group *group_add(struct coordinator *c, struct str id) MUST_USE;
+MUST_USE struct group *group_add(struct coordinator *c, struct str id);
 /* Removes the group with its members; waiting calls end with outcome. */
 void group_remove(struct group *g, enum group_outcome outcome);
 void group_emptied(struct group *g); /* the last member was removed */
@@ -259,17 +259,17 @@ void group_deadlines_restart(struct group *g);
 /* --- member.c ------------------------------------------------------------------------------------------------------------------ */
 
 /* A new member; NULL: out of memory. */
-struct group_member *member_add(struct group *g, const struct member_names *names) MUST_USE;
+MUST_USE struct group_member *member_add(struct group *g, const struct member_names *names);
 /* Frees the member; its waiting calls end with outcome. The state of the group does not change. */
 void member_remove(struct group_member *m, enum group_outcome outcome);
 /* A static member gets the id and texts of a new client. old_texts: to be freed by the caller, when nothing refers to the old id any more. */
-bool member_rename(struct group_member *m, const struct member_names *names, const void **old_texts) MUST_USE;
+MUST_USE bool member_rename(struct group_member *m, const struct member_names *names, const void **old_texts);
 void member_calls_end(struct group_member *m, enum group_outcome outcome);
 
 struct group_member *member_find(const struct group *g, struct str id);              /* NULL: none */
 struct group_member *member_of_instance(const struct group *g, struct str instance); /* NULL: none */
 /* Whether the member exists and has the instance id, if one is given. GROUP_OK, GROUP_UNKNOWN_MEMBER, GROUP_FENCED_INSTANCE. */
-enum group_outcome member_validate(const struct group *g, struct str id, struct str instance) MUST_USE;
+MUST_USE enum group_outcome member_validate(const struct group *g, struct str id, struct str instance);
 
 /* "<prefix>-<uuid>" into out, which has room for the prefix and 37 bytes. */
 struct str member_id_make(struct coordinator *c, struct str prefix, char *out);
@@ -277,7 +277,7 @@ struct str member_id_make(struct coordinator *c, struct str prefix, char *out);
 struct str text_cut(struct str s);
 void session_restart(struct group_member *m);
 /* May the group have one more member? GROUP_OK, GROUP_MAX_SIZE_REACHED, GROUP_NOT_AVAILABLE. */
-enum group_outcome group_has_room(const struct group *g) MUST_USE;
+MUST_USE enum group_outcome group_has_room(const struct group *g);
 /* Whether the group stays within roster_bytes_max if the member (NULL: a new one) sends this many bytes. */
 bool roster_fits(const struct group *g, const struct group_member *m, int64_t bytes);
 void member_sent_set(struct group_member *m, int64_t bytes);
@@ -285,10 +285,10 @@ void member_sent_set(struct group_member *m, int64_t bytes);
 /* --- protocols.c --------------------------------------------------------------------------------------------------------------- */
 
 /* Replaces the member's protocols by those of the request, without repetitions. False: out of memory, and nothing changed. */
-bool protocols_set(struct group_member *m, const struct group_join *join) MUST_USE;
+MUST_USE bool protocols_set(struct group_member *m, const struct group_join *join);
 void protocols_drop(struct group *g, struct member_protocols *p); /* takes zeroed ones */
 /* The type of a group is that of its first member. False: out of memory. */
-bool protocol_type_set(struct group *g, struct str type) MUST_USE;
+MUST_USE bool protocol_type_set(struct group *g, struct str type);
 /* Whether the member (NULL: a new one) can join: all other classic members support one of its protocols. D11-22 */
 bool protocols_fit(const struct group *g, const struct group_member *m, const struct group_join *join);
 bool protocols_equal(const struct group_member *m, const struct group_join *join);

@@ -74,8 +74,7 @@ static bool chance(uint32_t percent) {
     return dice(100) < percent;
 }
 
-static bool find_topic(void *ctx, struct str name, struct group_topic *out) {
-    (void)ctx;
+static bool find_topic(void *, struct str name, struct group_topic *out) {
     *out = (struct group_topic){.id.b[0] = 1, .parts_count = PARTS};
     if (str_equal(name, STR("t")) && (sim.calm || !chance(3)))
         return true;

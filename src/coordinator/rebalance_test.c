@@ -100,8 +100,7 @@ TEST(a_rebalance_is_recent_for_ten_minutes) {
     rig_end(&r);
 }
 
-static void ignore_response(struct group_call *call) {
-    (void)call;
+static void ignore_response(struct group_call *) {
 }
 
 static void join_with_long_reason(struct rig *r, struct group_join *join, const char *group) {

@@ -12,8 +12,7 @@ static struct joined joined[2];
 static struct beaten beaten;
 static enum group_outcome place;
 
-static enum group_outcome place_of(void *ctx, struct str group, int64_t now_ms) {
-    (void)ctx, (void)now_ms;
+static enum group_outcome place_of(void *, struct str group, int64_t) {
     return group.ptr[0] == 'g' ? place : GROUP_OK;
 }
 
@@ -65,8 +64,7 @@ TEST(restored_members_get_their_whole_timeouts_whatever_the_limits_are) {
     members_expire_after(20000);
 }
 
-static bool topic_not_known(void *ctx, struct str name, struct group_topic *out) {
-    (void)ctx, (void)name;
+static bool topic_not_known(void *, struct str, struct group_topic *out) {
     out->parts_count = -1;
     return false;
 }

@@ -177,8 +177,7 @@ enum group_outcome sync_how(struct rig *r, struct synced *x, struct sync_how how
 
 static int plain_done;
 
-static void count_done(struct group_call *call) {
-    (void)call;
+static void count_done(struct group_call *) {
     plain_done++;
 }
 
@@ -208,8 +207,7 @@ enum group_outcome leave_who(struct rig *r, struct who who) {
 
 static const char *committed_parts;
 
-static struct group_commit_part committed_part_at(const struct group_check *check, int32_t index) {
-    (void)check;
+static struct group_commit_part committed_part_at(const struct group_check *, int32_t index) {
     return (struct group_commit_part){.topic = STR("t"), .part = committed_parts[index] - '0'};
 }
 

@@ -13,8 +13,7 @@ static struct {
 } rows[COUNT_OF(names)];
 static bool is_needed;
 
-static void on_change(void *ctx, struct str group) {
-    (void)ctx;
+static void on_change(void *, struct str group) {
     for (size_t i = 0; i < COUNT_OF(names); i++)
         rows[i].is_changed |= str_equal(group, str_of(names[i]));
 }
@@ -31,7 +30,7 @@ void saved_answer(const struct group_call *call) {
 
 /* Valid until the next call. */
 static struct bytes exported(const struct rig *r, size_t nth) {
-    static _Alignas(max_align_t) uint8_t memory[STATE_BYTES_MAX];
+    static alignas(max_align_t) uint8_t memory[STATE_BYTES_MAX];
     struct arena arena;
     struct bytes state;
     arena_init(&arena, memory, sizeof memory, 0);

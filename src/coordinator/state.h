@@ -27,7 +27,7 @@
 #define STATE_VERSION      1
 #define STATE_HEADER_BYTES 5
 
-_Static_assert(GROUP_CONSUMER == 1 && GROUP_STATE_EMPTY == 1 && GROUP_STATE_STABLE == 4 &&
-                   STEP_UNRELEASED == 2 && ASSIGNOR_RANGE == 1,
-               "stored states have these numbers");
+static_assert(GROUP_CONSUMER == 1 && GROUP_STATE_EMPTY == 1 && GROUP_STATE_STABLE == 4 &&
+                  STEP_UNRELEASED == 2 && ASSIGNOR_RANGE == 1,
+              "stored states have these numbers");
 #endif

@@ -125,8 +125,7 @@ TEST(an_empty_group_in_which_somebody_committed_stays) {
 
 static const char *with_offsets; /* the one group that has some */
 
-static bool knows_offsets(void *ctx, struct str group) {
-    (void)ctx;
+static bool knows_offsets(void *, struct str group) {
     return with_offsets && str_equal(group, str_of(with_offsets));
 }
 

@@ -74,10 +74,9 @@ struct http_pairs {
     int count, count_max;
 };
 
-static enum MHD_Result add_pair(void *user, enum MHD_ValueKind kind, const char *name, size_t name_bytes,
+static enum MHD_Result add_pair(void *user, enum MHD_ValueKind, const char *name, size_t name_bytes,
                                 const char *value, size_t value_bytes) {
     struct http_pairs *pairs = user;
-    (void)kind;
     if (pairs->count == pairs->count_max)
         return MHD_NO;
 
@@ -174,15 +173,12 @@ static struct place *place_of(struct MHD_Connection *c) {
 }
 
 static enum MHD_Result answer_request(void *user, struct MHD_Connection *c, const char *path,
-                                      const char *method, const char *version, const char *upload,
-                                      size_t *upload_bytes, void **begun) {
+                                      const char *method, const char *, const char *, size_t *,
+                                      void **begun) {
     struct http *h = user;
     const struct http_page *page = find_page(h, path);
     char *body = NULL;
     size_t body_bytes = 0;
-    (void)version;
-    (void)upload;
-    (void)upload_bytes;
 
     /* A response to the head alone closes the connection. So a body is never read. */
     if (!*begun && !has_body(c)) {

@@ -76,10 +76,10 @@ struct http_settings {
  * ST_INVALID: not an address; ST_IN_USE; ST_IO (errno, or 0: no thread could be started); ST_NO_MEMORY
  * ST_CORRUPT: the TLS files cannot be used
  */
-enum status http_new(const struct http_settings *settings, struct http **out) MUST_USE;
+MUST_USE enum status http_new(const struct http_settings *settings, struct http **out);
 
 /* Read the TLS files again, which closes open connections. Statuses as http_new; a failure changes nothing. */
-enum status http_reload(struct http *h) MUST_USE;
+MUST_USE enum status http_reload(struct http *h);
 
 int http_port(const struct http *h); /* the bound one */
 
@@ -91,8 +91,8 @@ void http_free(struct http *h);
  * address   "IP:port"
  * body_out  the beginning of the body, terminated; without an answer, the reason
  */
-int http_get(const char *address, const char *path, char *body_out, size_t body_bytes) MUST_USE;
+MUST_USE int http_get(const char *address, const char *path, char *body_out, size_t body_bytes);
 
 /* The same with TLS. The certificate is not checked, because the request contains no secret. */
-int https_get(const char *address, const char *path, char *body_out, size_t body_bytes) MUST_USE;
+MUST_USE int https_get(const char *address, const char *path, char *body_out, size_t body_bytes);
 #endif

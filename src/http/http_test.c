@@ -7,15 +7,12 @@
 
 #include "testing/test.h"
 
-static int write_busy(void *user, const struct http_request *r, FILE *to) {
-    (void)user;
+static int write_busy(void *, const struct http_request *r, FILE *to) {
     fputs(r->local ? "busy with you\n" : "busy\n", to);
     return 503;
 }
 
-static int check_login(void *user, const struct http_request *r, struct str name, struct str password,
-                       FILE *to) {
-    (void)user;
+static int check_login(void *, const struct http_request *r, struct str name, struct str password, FILE *to) {
     CHECK(!r->local);
     CHECK_TEXT(r->peer, "127.0.0.1");
     if (str_equal(name, STR("eve")) && str_equal(password, STR("a:b")))

@@ -31,13 +31,13 @@ void places_release(struct places *all); /* after the last place_leave */
  * peer  its IP address
  * NULL: no memory, or all others are being answered. Then fd was shut down.
  */
-struct place *place_take(struct places *all, int fd, const char *peer) MUST_USE;
+MUST_USE struct place *place_take(struct places *all, int fd, const char *peer);
 
 /*
  * A connection is not replaced between these two calls, while its page is written. False: the remaining
  * places are kept for a higher rank (http.h). Both take NULL, as place_leave.
  */
-bool place_begin_answer(struct places *all, struct place *p, int rank) MUST_USE;
+MUST_USE bool place_begin_answer(struct places *all, struct place *p, int rank);
 void place_end_answer(struct places *all, struct place *p);
 
 /* Before the socket is closed. Frees the place, and without TLS logs a client that sent other bytes than a request. */

@@ -60,7 +60,7 @@ void iggy_batch_stamp(uint8_t *batch, uint64_t base_offset, uint64_t base_timest
  * ST_BAD_LENGTH  a length below the header's or over 2 GiB, no message, or more messages than it can hold
  * ST_BAD_RECORD  a reserved byte is not zero, or a number of the producer section is out of its range
  */
-enum status iggy_batch_read(struct bytes in, bool producer_allowed, struct iggy_batch *out) MUST_USE;
+MUST_USE enum status iggy_batch_read(struct bytes in, bool producer_allowed, struct iggy_batch *out);
 
 /*
  * Check every message of a batch and both checksums.
@@ -70,7 +70,7 @@ enum status iggy_batch_read(struct bytes in, bool producer_allowed, struct iggy_
  * ST_BAD_RECORD  frames that don't fill the batch exactly, a reserved byte, a delta, a field that a sender must leave zero
  * ST_BAD_CRC     one of the checksums
  */
-enum status iggy_batch_check(const struct iggy_batch *b, bool sent) MUST_USE;
+MUST_USE enum status iggy_batch_check(const struct iggy_batch *b, bool sent);
 
 struct iggy_messages_iter {
     const uint8_t *at, *end;
@@ -79,7 +79,7 @@ struct iggy_messages_iter {
 void iggy_messages_init(struct iggy_messages_iter *it, const struct iggy_batch *b);
 
 /* The next message. ST_NOT_FOUND: that was all, nothing is left over. ST_BAD_RECORD: not well formed. Checksums are not looked at. */
-enum status iggy_messages_next(struct iggy_messages_iter *it, struct iggy_message *out) MUST_USE;
+MUST_USE enum status iggy_messages_next(struct iggy_messages_iter *it, struct iggy_message *out);
 
 /*
  * Write the header of b: size_bytes and checksum follow from the rest, and are set. Nothing else has to change where a server gives a
@@ -113,8 +113,8 @@ struct iggy_batch_builder {
 };
 
 /* origin_timestamp_us: the least of the messages' times. bytes_hint: about how large the batch will be; 0: not known. ST_NO_MEMORY. */
-enum status iggy_batch_builder_init(struct iggy_batch_builder *b, uint64_t origin_timestamp_us,
-                                    size_t bytes_hint) MUST_USE;
+MUST_USE enum status iggy_batch_builder_init(struct iggy_batch_builder *b, uint64_t origin_timestamp_us,
+                                             size_t bytes_hint);
 /*
  * Room for a message. Its payload goes to body_out and its user headers right behind, both before the next call.
  *
@@ -122,9 +122,9 @@ enum status iggy_batch_builder_init(struct iggy_batch_builder *b, uint64_t origi
  * timestamp_us   of its producer; from the batch's origin_timestamp to IGGY_BATCH_SPAN_US_MAX later, else ST_BAD_TIMESTAMP
  * ST_TOO_BIG     the batch would pass 2 GiB; ST_NO_MEMORY. After a failure the batch is as before the call.
  */
-enum status iggy_batch_builder_add(struct iggy_batch_builder *b, const struct iggy_u128 *id,
-                                   uint64_t timestamp_us, int32_t payload_len, int32_t headers_len,
-                                   uint8_t **body_out) MUST_USE;
+MUST_USE enum status iggy_batch_builder_add(struct iggy_batch_builder *b, const struct iggy_u128 *id,
+                                            uint64_t timestamp_us, int32_t payload_len, int32_t headers_len,
+                                            uint8_t **body_out);
 
 /* Header and checksums. batch_out is borrowed: until the next init, or release. At least one message must have been added. */
 void iggy_batch_builder_finish(struct iggy_batch_builder *b, struct bytes *batch_out);

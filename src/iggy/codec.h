@@ -17,17 +17,17 @@
  * ST_NO_MEMORY    the arena's limit
  * ST_UNSUPPORTED  an unknown version
  */
-enum status iggy_decode(const struct iggy_schema *s, uint32_t version, struct bytes body, struct arena *a,
-                        void *out) MUST_USE;
+MUST_USE enum status iggy_decode(const struct iggy_schema *s, uint32_t version, struct bytes body,
+                                 struct arena *a, void *out);
 
 /* The same for the body of a request or reply. As in Iggy, bytes after its end are ignored: a newer peer may append a field. */
-enum status iggy_decode_body(const struct iggy_schema *s, uint32_t version, struct bytes body,
-                             struct arena *a, void *out) MUST_USE;
+MUST_USE enum status iggy_decode_body(const struct iggy_schema *s, uint32_t version, struct bytes body,
+                                      struct arena *a, void *out);
 
 /*
  * Appends msg. REST fields are borrowed by out, everything else is copied. Errors as wbuf_put, ST_UNSUPPORTED, and ST_INVALID: iggy_decode would refuse
  * the body, or a list is not as long as the member that counts it.
  */
-enum status iggy_encode(const struct iggy_schema *s, uint32_t version, const void *msg,
-                        struct wbuf *out) MUST_USE;
+MUST_USE enum status iggy_encode(const struct iggy_schema *s, uint32_t version, const void *msg,
+                                 struct wbuf *out);
 #endif

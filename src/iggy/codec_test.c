@@ -13,7 +13,7 @@
 static const uint32_t versions[] = {IGGY_0_11, IGGY_0_12_0, IGGY_0_12_1, IGGY_0_12_2, IGGY_0_12_3};
 
 static struct arena body_arena(void) {
-    static _Alignas(max_align_t) uint8_t memory[32 * 1024];
+    static alignas(max_align_t) uint8_t memory[32 * 1024];
     struct arena a;
     arena_init(&a, memory, sizeof memory, 0);
     return a;
@@ -75,7 +75,7 @@ static void check_both(const struct iggy_schema *s, uint32_t version, const char
     check_both(iggy_##name##_schema(), version, text, &msg)
 
 static void check_refused(const struct iggy_schema *s, uint32_t version, const char *text, enum status want) {
-    static _Alignas(max_align_t) uint8_t msg[1024];
+    static alignas(max_align_t) uint8_t msg[1024];
     struct arena a = body_arena();
     CHECK(s->size <= sizeof msg);
     CHECK_EQ(iggy_decode(s, version, hex(text), &a, msg), want);
@@ -391,7 +391,7 @@ TEST(a_login_of_an_unknown_version_says_which) {
 static void fill(const struct iggy_schema *s, uint32_t version, uint8_t *msg, uint8_t seed);
 
 static void fill_list(const struct iggy_field *f, uint32_t version, uint8_t *msg, uint32_t count) {
-    static _Alignas(max_align_t) uint8_t memory[64 * 1024];
+    static alignas(max_align_t) uint8_t memory[64 * 1024];
     static size_t used;
     const struct iggy_schema *part = f->part();
     size_t size = ((size_t)count * part->size + 15) & ~(size_t)15;
@@ -486,7 +486,7 @@ static void fill(const struct iggy_schema *s, uint32_t version, uint8_t *msg, ui
 
 /* A filled body decodes, encodes to itself, and no prefix of it means anything else. */
 static void check_filled(const struct iggy_schema *s, uint32_t version) {
-    static _Alignas(max_align_t) uint8_t msg[1024], got[1024];
+    static alignas(max_align_t) uint8_t msg[1024], got[1024];
     static uint8_t body[BODY_BYTES_MAX];
     CHECK(s->size <= sizeof msg);
     memset(msg, 0, sizeof msg);
@@ -573,7 +573,7 @@ TEST(an_empty_last_page_is_five_zeros) {
     static const struct iggy_schema *(*const lists[])(void) = {
         iggy_get_users_res_schema, iggy_get_streams_res_schema, iggy_get_topics_res_schema,
         iggy_get_partitions_res_schema, iggy_get_groups_res_schema};
-    static _Alignas(max_align_t) uint8_t msg[256];
+    static alignas(max_align_t) uint8_t msg[256];
     for (size_t i = 0; i < COUNT_OF(lists); i++) {
         check_both(lists[i](), IGGY_0_12_3, "00 00000000", msg);
         check_refused(lists[i](), IGGY_0_12_3, "", ST_TRUNCATED);

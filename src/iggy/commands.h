@@ -56,11 +56,11 @@ struct iggy_outcome {
 };
 
 /* Reads the outcome from the status, or from the result section. ST_TRUNCATED, ST_INVALID: a malformed section. */
-enum status iggy_reply_open(const struct iggy_reply_header *r, struct bytes body,
-                            struct iggy_outcome *out) MUST_USE;
+MUST_USE enum status iggy_reply_open(const struct iggy_reply_header *r, struct bytes body,
+                                     struct iggy_outcome *out);
 
 /* Writes the result section of a response, if the operation has one. code 0: success, and the payload follows. Errors as wbuf_put. */
-enum status iggy_reply_begin(uint8_t operation, uint32_t code, struct wbuf *out) MUST_USE;
+MUST_USE enum status iggy_reply_begin(uint8_t operation, uint32_t code, struct wbuf *out);
 
 /* For IGGY_OP_REGISTER only if the body is not empty. */
 bool iggy_operation_has_result(uint8_t operation);

@@ -21,5 +21,5 @@ struct iggy_cut {
 };
 
 /* Appends what is wanted of consecutive batches to out. ST_BAD_RECORD: malformed; errors as wbuf_put. After an error, release out. */
-enum status iggy_cut_add(struct iggy_cut *cut, struct bytes batches, struct wbuf *out) MUST_USE;
+MUST_USE enum status iggy_cut_add(struct iggy_cut *cut, struct bytes batches, struct wbuf *out);
 #endif

@@ -134,7 +134,7 @@ static int each_frame(void (*check)(const struct frame *)) {
 
 /* Decodes a block of exactly len bytes, as both logins where it is one, and encodes what comes out to the heap. */
 static enum status recode(const struct frame *f, const uint8_t *from, size_t len, struct bytes *out) {
-    static _Alignas(max_align_t) uint8_t memory[ARENA_BYTES], msg[1024];
+    static alignas(max_align_t) uint8_t memory[ARENA_BYTES], msg[1024];
     const struct iggy_schema *s = f->schema;
     *out = BYTES_NULL;
     uint8_t *block = mem_take(len > 0 ? len : 1);

@@ -41,15 +41,15 @@ void iggy_header_encode(const struct iggy_header *h, uint8_t out[IGGY_HEADER_BYT
  * Takes the frame at the beginning of `in`. body points into in. frame_bytes_max includes the header and is at most INT32_MAX.
  * ST_AGAIN: the frame is not complete, in is unchanged. ST_BAD_LENGTH: its size is invalid, close the connection.
  */
-enum status iggy_frame_next(struct rbuf *in, size_t frame_bytes_max, struct iggy_header *h,
-                            struct bytes *body) MUST_USE;
+MUST_USE enum status iggy_frame_next(struct rbuf *in, size_t frame_bytes_max, struct iggy_header *h,
+                                     struct bytes *body);
 
 /* Whether client, operation, session and request number fit each other. Iggy's own server drops other requests. */
-bool iggy_request_is_sound(const struct iggy_request_header *r) MUST_USE;
+MUST_USE bool iggy_request_is_sound(const struct iggy_request_header *r);
 
 /* request_checksum of 0.11: XXH3-64 of the body in the low 8 bytes. */
 struct iggy_u128 iggy_body_checksum(struct bytes body);
 
 /* 0.11: whether request_checksum fits the body, or is 0. */
-bool iggy_request_checksum_is_good(const struct iggy_request_header *r, struct bytes body) MUST_USE;
+MUST_USE bool iggy_request_checksum_is_good(const struct iggy_request_header *r, struct bytes body);
 #endif

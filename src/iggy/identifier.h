@@ -57,22 +57,22 @@ static inline struct iggy_identifier iggy_by_name(struct str name) {
  * ST_TRUNCATED   in ends too early
  * ST_INVALID     an unknown kind, a length that the kind doesn't have, a name that is not UTF-8, a flag above 1
  */
-enum status iggy_identifier_decode(struct rbuf *in, struct iggy_identifier *out) MUST_USE;
-enum status iggy_consumer_decode(struct rbuf *in, uint32_t version, struct iggy_consumer *out) MUST_USE;
-enum status iggy_maybe_partition_decode(struct rbuf *in, struct iggy_maybe_partition *out) MUST_USE;
-enum status iggy_partitioning_decode(struct rbuf *in, struct iggy_partitioning *out) MUST_USE;
-enum status iggy_polling_decode(struct rbuf *in, struct iggy_polling *out) MUST_USE;
+MUST_USE enum status iggy_identifier_decode(struct rbuf *in, struct iggy_identifier *out);
+MUST_USE enum status iggy_consumer_decode(struct rbuf *in, uint32_t version, struct iggy_consumer *out);
+MUST_USE enum status iggy_maybe_partition_decode(struct rbuf *in, struct iggy_maybe_partition *out);
+MUST_USE enum status iggy_partitioning_decode(struct rbuf *in, struct iggy_partitioning *out);
+MUST_USE enum status iggy_polling_decode(struct rbuf *in, struct iggy_polling *out);
 
 /*
  * Write one field to out, which has room for IGGY_FIELD_BYTES_MAX bytes; gives its length, or 0 where decoding would
  * answer ST_INVALID. Any thread.
  */
 #define IGGY_FIELD_BYTES_MAX 258
-size_t iggy_identifier_encode(const struct iggy_identifier *id, uint8_t *out) MUST_USE;
-size_t iggy_consumer_encode(const struct iggy_consumer *c, uint32_t version, uint8_t *out) MUST_USE;
-size_t iggy_maybe_partition_encode(const struct iggy_maybe_partition *p, uint8_t *out) MUST_USE;
-size_t iggy_partitioning_encode(const struct iggy_partitioning *p, uint8_t *out) MUST_USE;
-size_t iggy_polling_encode(const struct iggy_polling *p, uint8_t *out) MUST_USE;
+MUST_USE size_t iggy_identifier_encode(const struct iggy_identifier *id, uint8_t *out);
+MUST_USE size_t iggy_consumer_encode(const struct iggy_consumer *c, uint32_t version, uint8_t *out);
+MUST_USE size_t iggy_maybe_partition_encode(const struct iggy_maybe_partition *p, uint8_t *out);
+MUST_USE size_t iggy_partitioning_encode(const struct iggy_partitioning *p, uint8_t *out);
+MUST_USE size_t iggy_polling_encode(const struct iggy_polling *p, uint8_t *out);
 
 /*
  * The partition that a messages key goes to: XXH32 of it, modulo partitions_count (>= 1). Servers and official clients

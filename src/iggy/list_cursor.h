@@ -17,5 +17,5 @@ struct iggy_page list_page(const struct list_cursor *c);
  * Continue after a page whose cursor is next. *more_out: whether there is another page.
  * ST_REFUSED: the cursor leads to the same page again.
  */
-enum status list_advance(struct list_cursor *c, struct bytes next, bool *more_out) MUST_USE;
+MUST_USE enum status list_advance(struct list_cursor *c, struct bytes next, bool *more_out);
 #endif

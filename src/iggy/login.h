@@ -17,5 +17,5 @@ struct iggy_login {
  * Tries the password layout first, as Iggy's own server does: nothing in the body tells which it is. Texts point into the body. Any thread.
  * ST_UNSUPPORTED: an unknown version, out->protocol. Other errors: neither layout fits.
  */
-enum status iggy_login_decode(struct bytes body, struct iggy_login *out) MUST_USE;
+MUST_USE enum status iggy_login_decode(struct bytes body, struct iggy_login *out);
 #endif

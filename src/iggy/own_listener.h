@@ -5,8 +5,6 @@
 #ifndef IGGY_OWN_LISTENER_H
 #define IGGY_OWN_LISTENER_H
 
-#include <stdbool.h>
-
 /* Gateways of other releases look for this text, so it must never change. */
 #define OWN_LISTENER_MARK "+iggy-gateway-kafka"
 

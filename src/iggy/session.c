@@ -169,7 +169,7 @@ static void stamp_context(const struct iggy_session *s, const struct iggy_call *
     case IGGY_CMD_delete_consumer_offset:
         r->partition_incarnation = c->context.incarnation;
         r->owner_generation = c->context.owner_generation;
-        __attribute__((fallthrough));
+        [[fallthrough]];
     case IGGY_CMD_get_stream:
     case IGGY_CMD_get_streams:
     case IGGY_CMD_get_topic:

@@ -147,8 +147,8 @@ void iggy_session_release(struct iggy_session *s);
  * random  unpredictable bytes, for client id, secret and request ids
  * ST_NO_MEMORY, ST_INVALID (a name, password or token that cannot be sent): close the connection
  */
-enum status iggy_session_connected(struct iggy_session *s, const uint8_t random[IGGY_SESSION_RANDOM_BYTES],
-                                   int64_t now_ms) MUST_USE;
+MUST_USE enum status iggy_session_connected(struct iggy_session *s,
+                                            const uint8_t random[IGGY_SESSION_RANDOM_BYTES], int64_t now_ms);
 
 /* The socket is closed, and no frame will be written. Each call gets a FAILED event. */
 void iggy_session_disconnected(struct iggy_session *s);
@@ -175,10 +175,10 @@ struct iggy_call *iggy_session_upcoming(const struct iggy_session *s);
  * The next frame to write, in this order; NULL: none now. Copy the frames of &s->own and &s->cancel, which are valid until the next call of one of these
  * functions. A response can arrive before its request was written completely; the caller must notice that.
  */
-struct iggy_call *iggy_session_output(struct iggy_session *s, int64_t now_ms) MUST_USE;
+MUST_USE struct iggy_call *iggy_session_output(struct iggy_session *s, int64_t now_ms);
 
 /* The next event, from the frames in `in`, which moves on. False: none, read more. */
-bool iggy_session_next(struct iggy_session *s, struct rbuf *in, struct iggy_event *out) MUST_USE;
+MUST_USE bool iggy_session_next(struct iggy_session *s, struct rbuf *in, struct iggy_event *out);
 
 /* Handles silence and heartbeats. Returns when to call it again at the latest; INT64_MAX: no need. */
 int64_t iggy_session_tick(struct iggy_session *s, int64_t now_ms);

@@ -45,25 +45,25 @@ struct tlv_entry {
  * ST_BAD_LENGTH  a length of 0, or over 255;  ST_INVALID: kind 0. After an error *at is where it was.
  * The length of a number is not checked against its kind (tlv_is_typed), nor a string for UTF-8: Iggy servers store what comes.
  */
-enum status tlv_next(struct bytes *at, struct tlv_entry *out) MUST_USE;
+MUST_USE enum status tlv_next(struct bytes *at, struct tlv_entry *out);
 
 /* Whether all of block is entries. Errors as tlv_next. */
-enum status tlv_check(struct bytes block) MUST_USE;
+MUST_USE enum status tlv_check(struct bytes block);
 
 /*
  * Whether block may be options: at most 100,000 bytes and 1024 entries, each key a string, none twice, each value typed.
  * ST_TOO_BIG: over one of the two limits; ST_INVALID: another kind of key, a key twice, or a value that isn't of its kind; else as tlv_next.
  */
-enum status tlv_check_options(struct bytes block) MUST_USE;
+MUST_USE enum status tlv_check_options(struct bytes block);
 
 /* Whether the value is of a kind known here, has the length of that kind, and is UTF-8 or 0 or 1 where it must be. */
 bool tlv_is_typed(const struct tlv_entry *e);
 
 /* The value of a bool or of an unsigned number of up to 64 bits. False: it is none. */
-bool tlv_uint(const struct tlv_entry *e, uint64_t *out) MUST_USE;
+MUST_USE bool tlv_uint(const struct tlv_entry *e, uint64_t *out);
 
 /* The last entry with this string as its key, in a block that tlv_check passed. False: there is none. */
-bool tlv_find(struct bytes block, struct str key, struct tlv_entry *out) MUST_USE;
+MUST_USE bool tlv_find(struct bytes block, struct str key, struct tlv_entry *out);
 
 /* What an entry takes. */
 static inline size_t tlv_bytes(size_t key_len, size_t value_len) {

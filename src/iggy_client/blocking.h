@@ -29,7 +29,7 @@ struct blocking {
 };
 
 /* settings: loop is filled in; texts are borrowed. Call blocking_close also after a failure. ST_NO_MEMORY */
-enum status blocking_open(struct blocking *b, const struct iggy_client_settings *settings) MUST_USE;
+MUST_USE enum status blocking_open(struct blocking *b, const struct iggy_client_settings *settings);
 
 /*
  * Statuses as of a request. deadline_ms: monotonic, as below.
@@ -37,7 +37,7 @@ enum status blocking_open(struct blocking *b, const struct iggy_client_settings 
  * ST_REFUSED        the server refuses the login for another reason, such as the protocol
  * ST_INVALID        the server's certificate is not good
  */
-enum status blocking_connect(struct blocking *b, int64_t deadline_ms) MUST_USE;
+MUST_USE enum status blocking_connect(struct blocking *b, int64_t deadline_ms);
 
 /* One request; in: as iggy_client_call. It connects if need be. Afterwards b->request has the answer, or the reason why there is none. */
 void blocking_call(struct blocking *b, uint32_t code, const void *in, int64_t deadline_ms);

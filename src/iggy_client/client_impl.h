@@ -163,7 +163,7 @@ struct loop *kept_sessions_loop(const struct kept_sessions *s); /* any thread */
 void kept_sessions_prepare(struct kept_sessions *s, struct iggy_client *c);
 
 /* Takes ownership of a client whose caller has finished. False: it is not kept, and the caller closes it. */
-bool kept_sessions_take(struct kept_sessions *s, struct iggy_client *c) MUST_USE;
+MUST_USE bool kept_sessions_take(struct kept_sessions *s, struct iggy_client *c);
 
 /* ---- iggy_client.c ---- */
 
@@ -182,8 +182,8 @@ void client_check_gone(struct iggy_client *c);
 /* ---- connection.c ---- */
 
 /* Begins a connection, and enters it in c->connections. ST_NO_MEMORY. */
-enum status connection_start(struct iggy_client *c, const struct routing_attempt *attempt,
-                             uint32_t version) MUST_USE;
+MUST_USE enum status connection_start(struct iggy_client *c, const struct routing_attempt *attempt,
+                                      uint32_t version);
 
 bool connection_is_ready(const struct iggy_connection *k);
 
@@ -201,11 +201,11 @@ void connection_log_out(struct iggy_connection *k);
 void request_continue(struct iggy_request *r);
 
 /* Starts the op, and enters the request in its client. False: no memory, and it has ended. */
-bool request_start(struct iggy_client *c, struct iggy_request *r) MUST_USE;
+MUST_USE bool request_start(struct iggy_client *c, struct iggy_request *r);
 void request_set_timer(struct iggy_request *r, int64_t due_ms);
 
 /* Before a request's call is written. False: it is withdrawn or cannot be encoded, and has left the session. */
-bool request_on_upcoming(struct iggy_call *call) MUST_USE;
+MUST_USE bool request_on_upcoming(struct iggy_call *call);
 
 /* The session's events. f: goes to the request if its response is in it; then it is NULL. */
 void request_on_answer(const struct iggy_event *e, struct frame **f);
@@ -223,7 +223,7 @@ bool request_is_abandoned(const struct iggy_request *r);
 /* ---- targets.c ---- */
 
 /* The partition of a request, or the first one of a FetchMessages. False: it names none. */
-bool target_of(uint32_t code, const void *in, struct iggy_get_partition_route_req *out) MUST_USE;
+MUST_USE bool target_of(uint32_t code, const void *in, struct iggy_get_partition_route_req *out);
 
 static inline bool target_is_located(uint32_t code) {
     return code == IGGY_LOCATE || code == IGGY_LOCATE_WRITER;
@@ -236,5 +236,5 @@ bool targets_have_replayed(const struct routing *routing, const struct iggy_requ
 uint64_t target_key(const struct iggy_get_partition_route_req *target);
 
 /* Fills in r->routing from the request. ST_INVALID: it lacks its partition, or a context in its body. */
-enum status target_describe(struct iggy_request *r) MUST_USE;
+MUST_USE enum status target_describe(struct iggy_request *r);
 #endif

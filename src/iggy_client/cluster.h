@@ -18,8 +18,8 @@ struct iggy_cluster_settings {
 };
 
 /* Connects to nothing. ST_INVALID: the addresses. ST_NO_MEMORY. */
-enum status iggy_cluster_new(const struct iggy_cluster_settings *settings,
-                             struct iggy_cluster **out) MUST_USE;
+MUST_USE enum status iggy_cluster_new(const struct iggy_cluster_settings *settings,
+                                      struct iggy_cluster **out);
 void iggy_cluster_free(struct iggy_cluster *c); /* after all its clients; takes NULL */
 
 /* The addresses of the settings, for messages. Valid as long as c. */
@@ -47,7 +47,7 @@ int32_t iggy_cluster_nodes(struct iggy_cluster *c, struct iggy_node_view out[IGG
 uint32_t iggy_cluster_restarted(struct iggy_cluster *c, int64_t since_ms);
 
 /* False: the nodes have had no common leader for longer than an election takes; why_out says so in English. */
-bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_bytes) MUST_USE;
+MUST_USE bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_bytes);
 
 /* Whether an election could explain why writes have failed since that time. False for a single server. */
 bool iggy_cluster_may_be_electing(struct iggy_cluster *c, int64_t since_ms);

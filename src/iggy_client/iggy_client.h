@@ -31,7 +31,7 @@ struct iggy_client_settings {
 };
 
 /* Does not connect yet. ST_NO_MEMORY. */
-enum status iggy_client_new(const struct iggy_client_settings *settings, struct iggy_client **out) MUST_USE;
+MUST_USE enum status iggy_client_new(const struct iggy_client_settings *settings, struct iggy_client **out);
 
 /* Ends all requests with ST_CANCELED, and logs out, within 2 s. The client is freed when done runs. */
 void iggy_client_close(struct iggy_client *c, struct op *done);

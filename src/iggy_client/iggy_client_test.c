@@ -50,8 +50,7 @@ struct facts {
     char failed[200];
 };
 static struct facts facts;
-static void look(void *arg) {
-    (void)arg;
+static void look(void *) {
     facts.ready = rig.client->ready != 0;
     facts.version = iggy_cluster_version(rig.cluster);
     facts.cluster = rig.client->identity.cluster;
@@ -608,8 +607,7 @@ TEST(waiting_for_a_connection_has_its_own_end) {
     stop_all();
 }
 
-static void make_it_a_check(void *arg) {
-    (void)arg;
+static void make_it_a_check(void *) {
     rig.client->settings.rank = LOGIN_CHECK;
 }
 

@@ -17,7 +17,7 @@
 struct kept_sessions;
 
 /* Starts a thread with an event loop, on which the checks run too. ST_NO_MEMORY, ST_IO. */
-enum status kept_sessions_new(struct kept_sessions **out) MUST_USE;
+MUST_USE enum status kept_sessions_new(struct kept_sessions **out);
 
 /*
  * Logs out of all sessions, and blocks for up to 2 s. Call it after the last check has closed, and before the

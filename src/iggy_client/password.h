@@ -26,7 +26,7 @@ void iggy_password_follow(struct iggy_cluster *c, iggy_password_read_fn *read, c
 void iggy_password_unfollow(struct iggy_cluster *c);
 
 /* Returns how often the password has changed. Unless that is 0, out has the current one. */
-uint32_t iggy_password_copy(struct iggy_cluster *c, char out[IGGY_OWN_PASSWORD_BYTES]) MUST_USE;
+MUST_USE uint32_t iggy_password_copy(struct iggy_cluster *c, char out[IGGY_OWN_PASSWORD_BYTES]);
 
 /* Whether Iggy has refused the user or the password, and has accepted no login of that user since. */
 bool iggy_password_is_refused(struct iggy_cluster *c);

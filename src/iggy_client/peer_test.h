@@ -53,7 +53,7 @@ struct gate {
     int64_t value;
 };
 void gate_add(struct gate *g, int64_t n);
-bool gate_reaches(struct gate *g, int64_t value) MUST_USE; /* within 20 seconds */
+MUST_USE bool gate_reaches(struct gate *g, int64_t value); /* within 20 seconds */
 
 struct rig {
     struct loop *loop;

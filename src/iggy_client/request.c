@@ -578,7 +578,7 @@ bool iggy_request_is_unanswered(const struct iggy_request *r) {
 
 int64_t iggy_request_base_offset(const struct iggy_request *r) {
     struct iggy_send_messages_res res;
-    _Alignas(max_align_t) uint8_t memory[CONFIRMATION_BYTES_MAX];
+    alignas(max_align_t) uint8_t memory[CONFIRMATION_BYTES_MAX];
     struct arena a;
     int64_t offset = -1;
 

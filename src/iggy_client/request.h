@@ -128,7 +128,7 @@ struct iggy_request {
 };
 
 /* Decodes the payload of a successful request. Texts and bytes point into the frame. As iggy_decode. */
-enum status iggy_request_decode(const struct iggy_request *r, struct arena *a, void *out) MUST_USE;
+MUST_USE enum status iggy_request_decode(const struct iggy_request *r, struct arena *a, void *out);
 
 /* The offset of the first message of an answered SendMessages (D1-21). -1: the answer has no offset. */
 int64_t iggy_request_base_offset(const struct iggy_request *r);
@@ -137,6 +137,6 @@ int64_t iggy_request_base_offset(const struct iggy_request *r);
 bool iggy_request_is_unanswered(const struct iggy_request *r);
 
 /* Passes the frame to the caller, so that payload stays valid after the release. NULL: there is none. */
-struct frame *iggy_request_take_frame(struct iggy_request *r) MUST_USE;
+MUST_USE struct frame *iggy_request_take_frame(struct iggy_request *r);
 void iggy_request_release(struct iggy_request *r); /* also zeroed or released */
 #endif

@@ -21,10 +21,10 @@ struct iggy_router_settings {
 };
 
 /* Connects to nothing. May be called before the loop runs, as the next function. ST_NO_MEMORY. */
-enum status iggy_router_new(const struct iggy_router_settings *settings, struct iggy_router **out) MUST_USE;
+MUST_USE enum status iggy_router_new(const struct iggy_router_settings *settings, struct iggy_router **out);
 
 /* This router also checks the nodes (watcher.h). For one router only. ST_NO_MEMORY. */
-enum status iggy_router_watch(struct iggy_router *router) MUST_USE;
+MUST_USE enum status iggy_router_watch(struct iggy_router *router);
 
 /*
  * Ends all requests with ST_CANCELED and logs out. Later requests end with ST_UNAVAILABLE. done completes
@@ -45,24 +45,24 @@ void iggy_router_call(struct iggy_router *router, struct iggy_request *r, uint32
  * Iggy takes one write at a time from each session for a partition. Requests with their own writer do not
  * wait for those of others. It logs in with its first request. NULL: no memory, or the router has stopped.
  */
-struct iggy_writer *iggy_writer_new(struct iggy_router *router) MUST_USE;
+MUST_USE struct iggy_writer *iggy_writer_new(struct iggy_router *router);
 
 /* The same for requests on which a lease depends. Its logins do not wait for those of other sessions. */
-struct iggy_writer *iggy_writer_new_urgent(struct iggy_router *router) MUST_USE;
+MUST_USE struct iggy_writer *iggy_writer_new_urgent(struct iggy_router *router);
 
 /*
  * The same for polls. Each connection has at most in_flight_max requests without a response, and of these at
  * most bulk_flight_max with is_bulk. The others wait in the session.
  */
-struct iggy_writer *iggy_writer_new_limited(struct iggy_router *router, int32_t in_flight_max,
-                                            int32_t bulk_flight_max) MUST_USE;
+MUST_USE struct iggy_writer *iggy_writer_new_limited(struct iggy_router *router, int32_t in_flight_max,
+                                                     int32_t bulk_flight_max);
 
 /*
  * The same, but no request waits for its login: without a connection, the request goes through `shared`. So
  * start a write only after the last one to that partition has ended. A request that went through
  * `shared` ends only with that session, which must be closed after this one.
  */
-struct iggy_writer *iggy_writer_new_spare(struct iggy_writer *shared) MUST_USE;
+MUST_USE struct iggy_writer *iggy_writer_new_spare(struct iggy_writer *shared);
 
 /* Whether it has a session with Iggy, and no request, not even one that its caller has abandoned. */
 bool iggy_writer_has_idle_session(const struct iggy_writer *w);

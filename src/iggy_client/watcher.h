@@ -12,7 +12,7 @@
 struct iggy_watcher;
 
 /* settings: of its sessions. Starts when the loop runs; may be called before. ST_NO_MEMORY. */
-enum status iggy_watcher_new(const struct iggy_client_settings *settings, struct iggy_watcher **out) MUST_USE;
+MUST_USE enum status iggy_watcher_new(const struct iggy_client_settings *settings, struct iggy_watcher **out);
 
 /* Closes its sessions, and then completes done. */
 void iggy_watcher_stop(struct iggy_watcher *w, struct op *done);

@@ -60,11 +60,11 @@ void assignment_release(struct iggy_assignment *a);
  * Sets the number of partitions, and assigns them round robin. It does not change the generation of an assignment
  * without members. ST_NO_MEMORY, only if the number grows: nothing has changed.
  */
-enum status assignment_resize(struct iggy_assignment *a, uint32_t partitions_count) MUST_USE;
+MUST_USE enum status assignment_resize(struct iggy_assignment *a, uint32_t partitions_count);
 
 /* now_ms is monotonic. ST_NO_MEMORY: nothing has changed. */
-enum status assignment_join(struct iggy_assignment *a, struct assignee *m,
-                            const struct committed_offsets *offsets, int64_t now_ms) MUST_USE;
+MUST_USE enum status assignment_join(struct iggy_assignment *a, struct assignee *m,
+                                     const struct committed_offsets *offsets, int64_t now_ms);
 void assignment_leave(struct iggy_assignment *a, struct assignee *m);
 
 /* partition may be any number. */

@@ -61,7 +61,7 @@ void client_check_silence(struct client *c, int64_t now_ms);
 /* ---- command.c ---- */
 
 /* The command takes over the frame. NULL: no memory, the caller keeps the frame. */
-struct command *command_new(struct client *c, struct frame *f) MUST_USE;
+MUST_USE struct command *command_new(struct client *c, struct frame *f);
 void command_run(struct command *cmd);
 void command_free(struct command *cmd);
 
@@ -70,8 +70,8 @@ void command_refuse_early(struct command *cmd, uint32_t code);
 
 /* Ends the command with an Eviction; reason: enum iggy_eviction_reason. */
 void command_evict(struct command *cmd, uint8_t reason);
-enum status eviction_write(const struct iggy_server *s, const struct iggy_u128 *client_id, uint8_t reason,
-                           struct wbuf *out) MUST_USE;
+MUST_USE enum status eviction_write(const struct iggy_server *s, const struct iggy_u128 *client_id,
+                                    uint8_t reason, struct wbuf *out);
 
 /* ---- unauthorized.c ---- */
 

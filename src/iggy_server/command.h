@@ -75,7 +75,7 @@ void command_not_found(struct command *cmd);
 bool command_must_end(const struct command *cmd);
 
 /* Zeroed memory from the arena. NULL: no memory, and the command was refused: return at once. */
-void *command_take(struct command *cmd, size_t count, size_t size) MUST_USE;
+MUST_USE void *command_take(struct command *cmd, size_t count, size_t size);
 #define command_array(cmd, type, count) ((type *)command_take((cmd), (size_t)(count), sizeof(type)))
 
 /* ---- names and permissions; any thread ---- */

@@ -25,12 +25,12 @@
 struct iggy_groups;
 
 /* Loads the groups from the store. Blocks. ST_NO_MEMORY, and errors of the store. */
-enum status groups_open(struct store *store, struct iggy_groups **out) MUST_USE;
+MUST_USE enum status groups_open(struct store *store, struct iggy_groups **out);
 void groups_close(struct iggy_groups *g); /* takes NULL */
 
 /* 5000: no group of the topic has this id; 5003: this name. */
-uint32_t groups_find(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
-                     uint32_t *group_id_out) MUST_USE;
+MUST_USE uint32_t groups_find(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
+                              uint32_t *group_id_out);
 
 /* What the session may do with the partition. OWNERSHIP_NONE also if it is no member, or the group is deleted. */
 enum ownership groups_ownership(struct iggy_groups *g, const struct topic *t, uint32_t group_id,
@@ -40,9 +40,9 @@ enum ownership groups_ownership(struct iggy_groups *g, const struct topic *t, ui
  * Call before a member gets a partition's messages, up to this offset. False: it may no longer poll the
  * partition, and must not get them. may_prefetch: see ASSIGNMENT_PREFETCHED_MS.
  */
-bool groups_note_poll(struct iggy_groups *g, const struct topic *t, uint32_t group_id,
-                      uint64_t session_number, uint32_t partition, int64_t offset,
-                      bool may_prefetch) MUST_USE;
+MUST_USE bool groups_note_poll(struct iggy_groups *g, const struct topic *t, uint32_t group_id,
+                               uint64_t session_number, uint32_t partition, int64_t offset,
+                               bool may_prefetch);
 /* Call after the group's offset was stored. A revoked partition may then go to its successor. */
 void groups_note_commit(struct iggy_groups *g, const struct topic *t, uint32_t group_id, uint32_t partition);
 /* Call after all messages of the topic were deleted. Its revoked partitions go to their successors. */
@@ -55,34 +55,34 @@ bool groups_next_partition(struct iggy_groups *g, const struct topic *t, uint32_
                            uint64_t session_number, uint32_t *partition_out);
 
 /* A group with its members, or at most count_max groups of a topic by id, from first_id on. Results are in the arena. */
-uint32_t groups_get(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
-                    struct arena *a, struct iggy_get_group_res *out) MUST_USE;
-uint32_t groups_list(struct iggy_groups *g, const struct topic *t, uint32_t first_id, uint32_t count_max,
-                     struct arena *a, struct iggy_get_groups_res *out) MUST_USE;
+MUST_USE uint32_t groups_get(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
+                             struct arena *a, struct iggy_get_group_res *out);
+MUST_USE uint32_t groups_list(struct iggy_groups *g, const struct topic *t, uint32_t first_id,
+                              uint32_t count_max, struct arena *a, struct iggy_get_groups_res *out);
 
 /* Blocks. 5004: the name exists; 5005: it is not 1..255 bytes long; 5010: too many groups; 2010: the topic was deleted. */
-uint32_t groups_create(struct iggy_groups *g, const struct topic *t, struct str name,
-                       uint32_t *group_id_out) MUST_USE;
+MUST_USE uint32_t groups_create(struct iggy_groups *g, const struct topic *t, struct str name,
+                                uint32_t *group_id_out);
 /* Deletes the group and its committed offsets. Blocks. 5000, 5003. */
-uint32_t groups_delete(struct iggy_groups *g, const struct topic *t,
-                       const struct iggy_identifier *id) MUST_USE;
+MUST_USE uint32_t groups_delete(struct iggy_groups *g, const struct topic *t,
+                                const struct iggy_identifier *id);
 
 /* Has no effect on a member. now_ms: of clock_ms. 5000, 5003; 5010: too many members or assigned partitions. */
-uint32_t groups_join(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
-                     uint64_t session_number, int64_t now_ms) MUST_USE;
+MUST_USE uint32_t groups_join(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
+                              uint64_t session_number, int64_t now_ms);
 /* 5000, 5003; 5006: not a member. */
-uint32_t groups_leave(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
-                      uint64_t session_number) MUST_USE;
+MUST_USE uint32_t groups_leave(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
+                               uint64_t session_number);
 /*
  * The generation and the partitions that the member may poll, in the arena. is_member false: no such group, or
  * not a member. 5010: the topic has new partitions, and too many are assigned.
  */
-uint32_t groups_sync(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
-                     uint64_t session_number, struct arena *a, struct iggy_sync_group_res *out) MUST_USE;
+MUST_USE uint32_t groups_sync(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
+                              uint64_t session_number, struct arena *a, struct iggy_sync_group_res *out);
 
 /* The groups of a session, in the arena. */
-uint32_t groups_of_session(struct iggy_groups *g, uint64_t session_number, struct arena *a,
-                           struct iggy_client_group **out, uint32_t *count_out) MUST_USE;
+MUST_USE uint32_t groups_of_session(struct iggy_groups *g, uint64_t session_number, struct arena *a,
+                                    struct iggy_client_group **out, uint32_t *count_out);
 /* A session that has ended leaves its groups. */
 void groups_forget_session(struct iggy_groups *g, uint64_t session_number);
 /* Drops the groups of a deleted topic, or with topic_id UINT32_MAX of a deleted stream. The store deletes its rows itself. */

@@ -587,8 +587,7 @@ static void oom_loop(struct fixture *f, bool (*step)(struct fixture *f, int nth)
     fail_msg("it never runs out of allocations");
 }
 
-static bool open_groups(struct fixture *f, int nth) {
-    (void)nth;
+static bool open_groups(struct fixture *f, int) {
     struct iggy_groups *g = NULL;
     enum status st = groups_open(f->store, &g);
     CHECK(st == ST_OK || st == ST_NO_MEMORY);

@@ -126,7 +126,7 @@ static void loop_on_timer(struct timer *t) {
     if (here == here->server->per_loop)
         sessions_sweep(here->server->sessions, now_ms);
     /* without memory the checks end */
-    (void)!timer_set(loop_timers(loop), t, loop_on_timer, now_ms + CHECK_MS);
+    (void)timer_set(loop_timers(loop), t, loop_on_timer, now_ms + CHECK_MS);
 }
 
 static void loop_on_open(struct op *op) {

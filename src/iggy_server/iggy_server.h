@@ -32,7 +32,7 @@ struct iggy_server_settings {
 };
 
 /* Binds the address. Texts are copied, everything else is borrowed. Call it before the loops start. Statuses as listener_new. */
-enum status iggy_server_new(const struct iggy_server_settings *settings, struct iggy_server **out) MUST_USE;
+MUST_USE enum status iggy_server_new(const struct iggy_server_settings *settings, struct iggy_server **out);
 int iggy_server_port(const struct iggy_server *s); /* that was bound */
 const struct listener *iggy_server_listener(const struct iggy_server *s);
 /* Calls limit_write for the limits that only Iggy clients have. Waits for no I/O. Any thread. */

@@ -1,6 +1,7 @@
 #include "iggy_server/option_units.h"
 
 #include <ctype.h>
+#include <stdckdint.h>
 #include <strings.h>
 
 #include "iggy/iggy.h"
@@ -68,7 +69,7 @@ static const char *term_read(const struct option_unit *units, const char *at, co
     if (!is_digit_at(at, end))
         return NULL;
     for (; is_digit_at(at, end); at++)
-        if (__builtin_mul_overflow(whole, 10, &whole) || __builtin_add_overflow(whole, *at - '0', &whole))
+        if (ckd_mul(&whole, whole, 10) || ckd_add(&whole, whole, *at - '0'))
             return NULL;
 
     if (at < end && *at == '.' && is_digit_at(at + 1, end))

@@ -7,7 +7,7 @@
 
 #include "base/base.h"
 
-bool option_expiry_us(struct str text, uint64_t *out) MUST_USE; /* IGGY_NEVER: "none" and the like */
-bool option_bytes(struct str text, uint64_t *out) MUST_USE;
-bool option_limit_bytes(struct str text, uint64_t *out) MUST_USE; /* IGGY_NEVER: the same */
+MUST_USE bool option_expiry_us(struct str text, uint64_t *out); /* IGGY_NEVER: "none" and the like */
+MUST_USE bool option_bytes(struct str text, uint64_t *out);
+MUST_USE bool option_limit_bytes(struct str text, uint64_t *out); /* IGGY_NEVER: the same */
 #endif

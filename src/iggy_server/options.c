@@ -1,5 +1,7 @@
 #include "iggy_server/options.h"
 
+#include <stdckdint.h>
+
 #include "base/le.h"
 #include "iggy/errors.h"
 
@@ -121,7 +123,7 @@ static bool number_parse(const struct option *o, struct str text, uint64_t *out)
         return true;
     for (int32_t i = 0; i < text.len; i++) {
         uint64_t digit = (uint64_t)(uint8_t)text.ptr[i] - '0';
-        if (digit > 9 || __builtin_mul_overflow(*out, 10, out) || __builtin_add_overflow(*out, digit, out))
+        if (digit > 9 || ckd_mul(out, *out, 10) || ckd_add(out, *out, digit))
             return false;
     }
     return text.len > 0;

@@ -62,8 +62,8 @@ size_t option_number_bytes(uint8_t kind, uint64_t number, uint8_t out[8]);
  * Reads the value of an option whose kind is a number, sent as that kind or as decimal text (a bool also as true or false).
  * False: it is neither, or outside the limits (error 4042). The caller handles texts with units, for example "7 days".
  */
-bool option_number(const struct option *o, const struct tlv_entry *e, uint64_t *out) MUST_USE;
+MUST_USE bool option_number(const struct option *o, const struct tlv_entry *e, uint64_t *out);
 
 /* The same for an option whose kind is TLV_STRING. The text is borrowed from e. */
-bool option_text(const struct option *o, const struct tlv_entry *e, struct str *out) MUST_USE;
+MUST_USE bool option_text(const struct option *o, const struct tlv_entry *e, struct str *out);
 #endif

@@ -55,7 +55,7 @@ struct session_login {
 };
 
 /* first_number: of the first session. ST_NO_MEMORY. */
-enum status sessions_new(struct iggy_server *server, uint64_t first_number, struct sessions **out) MUST_USE;
+MUST_USE enum status sessions_new(struct iggy_server *server, uint64_t first_number, struct sessions **out);
 void sessions_free(struct sessions *s); /* after all sessions were released; takes NULL */
 
 /*
@@ -63,15 +63,15 @@ void sessions_free(struct sessions *s); /* after all sessions were released; tak
  * the secret gets that session, as by session_bind. Before that, another connection's session with the same client id ends.
  * ST_DENIED: the client id belongs to another user, or from 0.12.2 on to another connection with another secret. ST_NO_MEMORY.
  */
-enum status session_log_in(struct sessions *s, const struct session_login *login,
-                           struct client_session **out) MUST_USE;
+MUST_USE enum status session_log_in(struct sessions *s, const struct session_login *login,
+                                    struct client_session **out);
 
 /*
  * BindSession: moves the session with this client id, number (0: any) and secret to the connection; held for the caller.
  * login.user_id is ignored. ST_NOT_FOUND: there is no such session.
  */
-enum status session_bind(struct sessions *s, const struct session_login *login, uint64_t number,
-                         struct client_session **out) MUST_USE;
+MUST_USE enum status session_bind(struct sessions *s, const struct session_login *login, uint64_t number,
+                                  struct client_session **out);
 
 void session_log_out(struct sessions *s, struct client_session *session);
 
@@ -96,8 +96,8 @@ static inline bool session_is_of(const struct client_session *session, uint32_t 
 void sessions_sweep(struct sessions *s, int64_t now_ms);
 
 /* Sessions with a connection, in the arena. ST_NO_MEMORY. */
-enum status sessions_list(struct sessions *s, struct arena *a, struct session_info **out,
-                          uint32_t *count_out) MUST_USE;
+MUST_USE enum status sessions_list(struct sessions *s, struct arena *a, struct session_info **out,
+                                   uint32_t *count_out);
 bool sessions_find(struct sessions *s, uint32_t client_number, struct session_info *out);
 uint32_t sessions_connected(struct sessions *s);
 #endif

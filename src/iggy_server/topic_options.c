@@ -1,5 +1,6 @@
 #include "iggy_server/topic_options.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -199,7 +200,7 @@ static uint64_t applied_size(const struct topic_settings *s, const struct topic_
     const uint64_t share = (uint64_t)rules->retention_bytes, exact = setting_number(s, TOPIC_SIZE, 0);
     uint64_t size = 0;
     if (!rules->deletes || rules->retention_bytes < 0 ||
-        __builtin_mul_overflow(share, partitions_count > 0 ? partitions_count : 1, &size))
+        ckd_mul(&size, share, partitions_count > 0 ? partitions_count : 1))
         return IGGY_NEVER;
     return exact > 0 && partition_share(exact, partitions_count) == share ? exact : size > 0 ? size : 1;
 }

@@ -43,6 +43,6 @@ void topic_settings_load(struct topic_settings *s, struct arena *a, const struct
 uint32_t topic_settings_apply(struct topic_settings *s, struct topic_patch *patch);
 
 /* Fills in the fields of a topic that show its options, with the values that apply. They are in the arena. ST_NO_MEMORY. */
-enum status topic_options_show(const struct topic *t, const struct topic_rules *rules, uint32_t version,
-                               struct arena *a, struct iggy_topic *out) MUST_USE;
+MUST_USE enum status topic_options_show(const struct topic *t, const struct topic_rules *rules,
+                                        uint32_t version, struct arena *a, struct iggy_topic *out);
 #endif

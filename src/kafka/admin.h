@@ -31,7 +31,7 @@ int64_t admin_deadline_ms(const struct request *r, int32_t timeout_ms);
 void admin_allow_listing(struct request *r);
 
 /* backend_defaults, in the request's memory. False: the request has been closed. */
-bool admin_defaults(struct request *r, struct setting_list *out) MUST_USE;
+MUST_USE bool admin_defaults(struct request *r, struct setting_list *out);
 
 /*
  * Error for a manual partition assignment, which must name replicas_count different brokers; len -1: no

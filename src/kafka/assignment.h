@@ -23,9 +23,9 @@ struct assignment {
  * The result is in the arena, and has at least count_min choices. A null, empty or malformed text has no
  * brokers. ST_NO_MEMORY.
  */
-enum status assignment_read(struct str text, int32_t count_min, struct arena *a,
-                            struct assignment *out) MUST_USE;
+MUST_USE enum status assignment_read(struct str text, int32_t count_min, struct arena *a,
+                                     struct assignment *out);
 
 /* The text is in the arena. ST_TOO_BIG: over ASSIGNMENT_BYTES_MAX; ST_NO_MEMORY. */
-enum status assignment_write(const struct assignment *from, struct arena *a, struct str *out) MUST_USE;
+MUST_USE enum status assignment_write(const struct assignment *from, struct arena *a, struct str *out);
 #endif

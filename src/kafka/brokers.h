@@ -26,7 +26,7 @@ struct brokers {
 };
 
 /* False: the request has been closed. */
-bool brokers_list(struct request *r, struct brokers *out) MUST_USE;
+MUST_USE bool brokers_list(struct request *r, struct brokers *out);
 
 /* Whether CLUSTER is on, so that clients can choose among brokers. */
 bool brokers_are_several(const struct request *r);
@@ -51,8 +51,8 @@ struct topic_leaders {
 };
 
 /* False: the request has been closed. */
-bool topic_leaders_of(struct request *r, const struct brokers *b, const struct backend_topic *topic,
-                      struct topic_leaders *out) MUST_USE;
+MUST_USE bool topic_leaders_of(struct request *r, const struct brokers *b, const struct backend_topic *topic,
+                               struct topic_leaders *out);
 
 /*
  * The node ids of a partition's replicas, of which the first is the leader. The copies are on Iggy nodes,
@@ -70,8 +70,8 @@ struct partition_brokers {
 struct partition_brokers topic_leaders_partition(const struct topic_leaders *t, int32_t partition);
 
 /* False: no broker has this node id. */
-bool broker_find(const struct request *r, int32_t node_id, struct broker *out) MUST_USE;
+MUST_USE bool broker_find(const struct request *r, int32_t node_id, struct broker *out);
 
 /* The coordinator of a group. False: no broker is that at present. */
-bool broker_of_group(const struct request *r, struct str group, struct broker *out) MUST_USE;
+MUST_USE bool broker_of_group(const struct request *r, struct str group, struct broker *out);
 #endif

@@ -42,8 +42,7 @@ static void fake_started(struct op *op) {
     op_complete(op, ST_OK);
 }
 
-static void fake_topics(struct backend *b, struct backend_topics *t) {
-    (void)b;
+static void fake_topics(struct backend *, struct backend_topics *t) {
     t->status = ST_OK;
     if (t->all) {
         t->topics = known;
@@ -63,11 +62,10 @@ static void fake_topics(struct backend *b, struct backend_topics *t) {
 }
 
 /* Partition p of a topic has p + 1 bytes. */
-static void fake_usage(struct backend *b, struct backend_usage *u) {
+static void fake_usage(struct backend *, struct backend_usage *u) {
     static struct backend_partition_usage partitions[] = {
         {.size_bytes = 1}, {.size_bytes = 2}, {.size_bytes = 3}};
     static struct backend_topic_usage topics[COUNT_OF(known)];
-    (void)b;
     u->status = call_fake.usage_status;
     u->place = STR("/data");
     u->disk_size_bytes = 100;
@@ -255,13 +253,11 @@ static void fake_committed(struct backend *b, struct backend_committed *c) {
 }
 
 /* Settings of group "g". A change that somebody else was faster than finds 50,000 and nothing. */
-static struct backend_group_settings fake_group_settings(struct backend *b, struct str group) {
-    (void)b;
+static struct backend_group_settings fake_group_settings(struct backend *, struct str group) {
     return str_equal(group, STR("g")) ? call_fake.group : (struct backend_group_settings){0};
 }
 
-static void fake_configure_groups(struct backend *b, struct backend_configure_groups *c) {
-    (void)b;
+static void fake_configure_groups(struct backend *, struct backend_configure_groups *c) {
     for (int32_t i = 0; i < c->parts_count; i++) {
         struct backend_group_change *change = &c->parts[i];
         if (change->status)
@@ -309,8 +305,7 @@ const struct backend_ops call_stub = {.name = "stub",
 
 /* ---- one request ---- */
 
-static void fake_random(void *ctx, uint8_t out[16]) {
-    (void)ctx;
+static void fake_random(void *, uint8_t out[16]) {
     static uint8_t last;
     memset(out, 0, 16);
     out[15] = ++last;
@@ -455,9 +450,7 @@ void call_leave(struct call *c) {
     on_loop(c, call_cancel);
 }
 
-static bool call_count(struct quota *quota, size_t bytes) {
-    (void)quota;
-    (void)bytes;
+static bool call_count(struct quota *, size_t) {
     return true;
 }
 

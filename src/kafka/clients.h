@@ -44,17 +44,17 @@ struct client_view {
     struct client_error *last_error; /* NULL: none */
 };
 
-struct client_table *client_table_new(void) MUST_USE; /* NULL: no memory */
+MUST_USE struct client_table *client_table_new(void); /* NULL: no memory */
 void client_table_free(struct client_table *t);       /* takes NULL */
 
 /* Adds a connection to its client, which is valid until client_table_leave. NULL: no memory. */
-struct client_entry *client_table_join(struct client_table *t,
-                                       const struct client_identity *identity) MUST_USE;
+MUST_USE struct client_entry *client_table_join(struct client_table *t,
+                                                const struct client_identity *identity);
 void client_table_leave(struct client_table *t, struct client_entry *c); /* takes NULL for c */
 
 /* Copies all clients to the arena, in no order. now_ms: monotonic. ST_NO_MEMORY. */
-enum status client_table_list(struct client_table *t, int64_t now_ms, struct arena *a,
-                              struct client_view **out, int32_t *count_out) MUST_USE;
+MUST_USE enum status client_table_list(struct client_table *t, int64_t now_ms, struct arena *a,
+                                       struct client_view **out, int32_t *count_out);
 
 /* Counts a request and its response. now_ms: monotonic. */
 void client_entry_count(struct client_entry *c, int64_t bytes_in, int64_t bytes_out, int64_t now_ms);

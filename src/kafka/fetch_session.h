@@ -29,7 +29,7 @@ struct fetch_session {
  * fetch_session_reply for the response, and fetch_session_done when the request is freed.
  * False: the request has been answered with an error, or closed.
  */
-bool fetch_session_begin(struct request *r, bool *is_used_out) MUST_USE;
+MUST_USE bool fetch_session_begin(struct request *r, bool *is_used_out);
 
 /* Respond with the partitions of `out` that have news. `out` has all of r->in, in order; it is changed. */
 void fetch_session_reply(struct request *r, struct fetch_res *out);

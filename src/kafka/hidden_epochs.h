@@ -19,5 +19,5 @@ bool hidden_epochs_in_offsets(const struct request *r);
  * batches themselves stay as they are, because other consumers share them. Returns memory that the response
  * borrows, for mem_free at the request's end. NULL: the response is unchanged, also for lack of memory.
  */
-void *hidden_epochs_apply(const struct request *r, struct fetch_res *response) MUST_USE;
+MUST_USE void *hidden_epochs_apply(const struct request *r, struct fetch_res *response);
 #endif

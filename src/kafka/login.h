@@ -53,13 +53,13 @@ void login_open(struct session *s);
 void login_release(struct login *l);
 
 /* Gives the session the user of its first accepted login (D13-32). False: r has closed the connection. */
-bool login_set_user(struct request *r, const struct access_user *user) MUST_USE;
+MUST_USE bool login_set_user(struct request *r, const struct access_user *user);
 
 /* Valid as long as the session. NULL: not logged in, or the clients of the listener may do everything. */
 const struct access_user *login_user(const struct session *s);
 
 /* Whether the request is allowed now. False: it has ended, or runs again later. Call this before the body is decoded. */
-bool login_allows(struct request *r) MUST_USE;
+MUST_USE bool login_allows(struct request *r);
 
 /* Lists the mechanisms for SaslHandshake, and returns their number. SCRAM is only there if the source of users supports it, and OAUTHBEARER with a provider. */
 int32_t login_mechanisms(const struct kafka *k, const struct login_mechanism *out[LOGIN_MECHANISMS_MAX]);
@@ -103,5 +103,5 @@ void oauthbearer_on_token(struct request *r);
  * Splits a token of PLAIN (RFC 4616): authorization id, NUL, name, NUL, password. All must be UTF-8. Name and password must not be empty, and the
  * authorization id must be empty or equal to the name. False: it is malformed.
  */
-bool plain_split(struct bytes token, struct str *name_out, struct str *password_out) MUST_USE;
+MUST_USE bool plain_split(struct bytes token, struct str *name_out, struct str *password_out);
 #endif

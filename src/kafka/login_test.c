@@ -27,17 +27,15 @@ enum { METADATA = 3, HANDSHAKE = 17, API_VERSIONS = 18, AUTHENTICATE = 36 };
 
 /* ---- the server ---- */
 
-static enum status fake_check(void *ctx, struct access_login *l) {
-    (void)ctx;
+static enum status fake_check(void *, struct access_login *l) {
     if (str_equal(l->password, STR("broken")))
         return ST_NO_MEMORY;
     return str_equal(l->password, STR("good")) ? ST_OK : ST_LOGIN_REFUSED;
 }
 
 /* The example of RFC 7677: password "pencil". */
-static enum status fake_scram_keys(void *ctx, struct str name, int mechanism, struct scram_keys *out,
+static enum status fake_scram_keys(void *, struct str name, int mechanism, struct scram_keys *out,
                                    uint32_t *user_id_out) {
-    (void)ctx;
     *out = (struct scram_keys){.iterations = 4096, .salt_bytes = SCRAM_SALT_BYTES};
     *user_id_out = str_equal(name, STR("alice")) ? 1 : 2;
     return scram_keys_make(&scram_mechanisms[mechanism], STR("pencil"), out);
@@ -45,8 +43,7 @@ static enum status fake_scram_keys(void *ctx, struct str name, int mechanism, st
 
 static const struct access_source source = {.scram_keys = fake_scram_keys, .check = fake_check};
 
-static void no_topics(struct backend *b, struct backend_topics *t) {
-    (void)b;
+static void no_topics(struct backend *, struct backend_topics *t) {
     op_start(&t->op, NULL);
     for (int32_t i = 0; i < t->parts_count; i++)
         t->parts[i].status = ST_NOT_FOUND;

@@ -9,7 +9,7 @@
 struct loop_metrics;
 
 /* NULL: no memory. */
-struct loop_metrics *metrics_new(void) MUST_USE;
+MUST_USE struct loop_metrics *metrics_new(void);
 void metrics_free(struct loop_metrics *m); /* takes NULL */
 
 /* Borrowed from m. Any thread. */

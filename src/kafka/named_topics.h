@@ -12,5 +12,5 @@ void named_topics_find(struct request *r, const void *elements, size_t element_b
                        int32_t timeout_ms, named_topics_fn *done);
 
 /* ST_OK: the topic has this partition. Otherwise ST_NOT_FOUND, or why the topic could not be looked up. */
-enum status named_topic_has(const struct backend_topics_part *topic, int32_t partition) MUST_USE;
+MUST_USE enum status named_topic_has(const struct backend_topics_part *topic, int32_t partition);
 #endif

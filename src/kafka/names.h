@@ -24,18 +24,18 @@ struct name_place {
  * Pointers to the keys, sorted, in the request's memory. Equal keys keep their order. NULL: the request has been
  * closed.
  */
-const struct name_key **names_sort(struct request *r, const struct name_key *keys, int32_t count) MUST_USE;
+MUST_USE const struct name_key **names_sort(struct request *r, const struct name_key *keys, int32_t count);
 
 /* The last of the keys of names_sort that equals `wanted`, in O(log n). NULL: none. */
 const struct name_key *names_find_last(const struct name_key *const *sorted, int32_t count,
                                        const struct name_key *wanted);
 
 /* One row for each key, in the request's memory. In O(n log n), because there may be 65,536 keys. NULL: the request has been closed. */
-struct name_place *names_place(struct request *r, const struct name_key *keys, int32_t count) MUST_USE;
+MUST_USE struct name_place *names_place(struct request *r, const struct name_key *keys, int32_t count);
 
 /* The same for elements that are named by a struct str in them. */
-struct name_place *names_place_at(struct request *r, const void *elements, size_t element_bytes,
-                                  size_t name_offset, int32_t count) MUST_USE;
+MUST_USE struct name_place *names_place_at(struct request *r, const void *elements, size_t element_bytes,
+                                           size_t name_offset, int32_t count);
 #define names_place_by(r, elements, count, field) \
-    names_place_at((r), (elements), sizeof *(elements), offsetof(__typeof__(*(elements)), field), (count))
+    names_place_at((r), (elements), sizeof *(elements), offsetof(typeof(*(elements)), field), (count))
 #endif

@@ -20,8 +20,8 @@ struct placement {
 struct kafka_loop *placement_current(const struct kafka *k);
 
 /* Sets p if f is a Produce or Fetch request. True: p->loop is not the current loop. */
-bool placement_choose(struct placement *p, const struct kafka *k, const struct frame *f,
-                      bool would_wait /* for earlier requests, before a move */) MUST_USE;
+MUST_USE bool placement_choose(struct placement *p, const struct kafka *k, const struct frame *f,
+                               bool would_wait /* for earlier requests, before a move */);
 
 /* The connection no longer counts for its loop. Any thread. */
 void placement_release(struct placement *p);

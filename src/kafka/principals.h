@@ -14,10 +14,10 @@ struct principals;
  *        only). The first rule that matches is used. DEFAULT matches every subject, and changes nothing. "\/" is a slash
  * ST_INVALID: problem_out says why; static text. ST_NO_MEMORY.
  */
-enum status principals_new(const char *rules, struct principals **out, const char **problem_out) MUST_USE;
+MUST_USE enum status principals_new(const char *rules, struct principals **out, const char **problem_out);
 void principals_free(struct principals *p); /* takes NULL */
 
 /* Any thread. ST_NOT_FOUND: no rule matches; ST_INVALID: the name is too long; ST_NO_MEMORY. */
-enum status principals_map(const struct principals *p, struct str subject,
-                           char out[PRINCIPAL_BYTES]) MUST_USE;
+MUST_USE enum status principals_map(const struct principals *p, struct str subject,
+                                    char out[PRINCIPAL_BYTES]);
 #endif

@@ -107,7 +107,7 @@ const _Atomic bool *request_end_flag(const struct request *r);
 const bool *request_left_flag(const struct request *r);
 
 /* Whether all earlier requests of the connection were answered. False: on_turn runs after that. */
-bool request_has_turn(struct request *r, void (*on_turn)(struct request *r)) MUST_USE;
+MUST_USE bool request_has_turn(struct request *r, void (*on_turn)(struct request *r));
 
 /* The counters of the handler's loop (kafka/metrics.h). */
 struct loop_metrics *request_metrics(const struct request *r);
@@ -134,16 +134,16 @@ struct str request_client_host(struct request *r);
 bool request_has_stub(const struct request *r);
 
 /* Takes the frame out of a request that waits for long; the caller frees it. Texts in r->in and the client id are then invalid. */
-struct frame *request_detach_frame(struct request *r) MUST_USE;
+MUST_USE struct frame *request_detach_frame(struct request *r);
 
 /* Reserves memory that the handler will need. False: there is none; the request is still open. */
-bool request_reserve(struct request *r, int64_t bytes) MUST_USE;
+MUST_USE bool request_reserve(struct request *r, int64_t bytes);
 
 /*
  * Zeroed memory of the request. NULL: out of memory, and the request has been closed, so the handler returns. Later calls return NULL as well: after several
  * calls it is enough to check the last one.
  */
-void *request_take(struct request *r, size_t count, size_t size) MUST_USE;
+MUST_USE void *request_take(struct request *r, size_t count, size_t size);
 #define request_array(r, type, count) ((type *)request_take((r), (size_t)(count), sizeof(type)))
 
 #define API(key, name, min, max, listed, unserved, needs, ...)                         \

@@ -41,8 +41,8 @@ int16_t request_refusal(const struct request *r, struct str name);
 int16_t right_refusal(const struct request *r, enum right right, struct str name); /* for any other right */
 
 /* The same decision without a request, for the console. Statuses as access_ask. */
-enum status right_of_user(struct kafka *k, const struct access_user *user, enum right right,
-                          struct str name) MUST_USE;
+MUST_USE enum status right_of_user(struct kafka *k, const struct access_user *user, enum right right,
+                                   struct str name);
 
 /* Why right_refusal refuses the request's user. False: it does not, and `out` is not set. */
 bool right_explain(const struct request *r, enum right right, struct str name, struct explanation *out);

@@ -87,12 +87,12 @@ void session_note_error(struct session *s, const struct client_error *e);
  * As log_window_pass, with the shares of B-71: a client gets one line in a window for each kind of error and
  * each subject, such as a topic. Both are from log_key.
  */
-bool session_may_log(const struct session *s, struct log_window *w, struct str client_id, uint32_t kind,
-                     uint32_t subject, int64_t *suppressed_out) MUST_USE;
+MUST_USE bool session_may_log(const struct session *s, struct log_window *w, struct str client_id,
+                              uint32_t kind, uint32_t subject, int64_t *suppressed_out);
 
 /* For a failed authentication: as log_limit_pass, but a client's first line for a reason need not wait. */
-bool session_may_log_refusal(const struct session *s, struct log_limit *limit, const char *reason,
-                             int64_t *suppressed_out) MUST_USE;
+MUST_USE bool session_may_log_refusal(const struct session *s, struct log_limit *limit, const char *reason,
+                                      int64_t *suppressed_out);
 
 /* Why the connection closes. */
 struct session_warning {
@@ -113,7 +113,7 @@ void session_warn(struct session *s, const struct session_warning *w);
 #define REQUEST_OWN_BYTES ((int64_t)5120) /* reserved for each request besides its frame */
 
 /* Takes the frame over. NULL: no memory; the frame stays the caller's. */
-struct request *request_new(struct session *s, struct frame *f, int64_t now_ms) MUST_USE;
+MUST_USE struct request *request_new(struct session *s, struct frame *f, int64_t now_ms);
 
 /* Reads header and body, and calls the handler. */
 void request_run(struct request *r);

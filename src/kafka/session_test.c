@@ -49,8 +49,7 @@ static void append_answer(struct backend_append *a) {
     op_complete(&a->op, ST_OK);
 }
 
-static void held_append(struct backend *b, struct backend_append *a) {
-    (void)b;
+static void held_append(struct backend *, struct backend_append *a) {
     op_start(&a->op, NULL);
     atomic_fetch_add(&held.appends_seen, 1);
     atomic_store(&held.connection, a->connection);
@@ -60,8 +59,7 @@ static void held_append(struct backend *b, struct backend_append *a) {
         append_answer(a);
 }
 
-static void held_topics(struct backend *b, struct backend_topics *t) {
-    (void)b;
+static void held_topics(struct backend *, struct backend_topics *t) {
     atomic_fetch_add(&held.topics_seen, 1);
     op_start(&t->op, NULL);
     for (int32_t i = 0; i < t->parts_count; i++)
@@ -69,17 +67,14 @@ static void held_topics(struct backend *b, struct backend_topics *t) {
     op_complete(&t->op, ST_OK);
 }
 
-static void held_read(struct backend *b, struct backend_read *r) {
-    (void)b;
+static void held_read(struct backend *, struct backend_read *r) {
     atomic_fetch_add(&held.reads_seen, 1);
     op_start(&r->op, NULL);
     r->bytes = reservation_fit(r->memory, held.read_bytes) ? held.read_bytes : 0;
     op_complete(&r->op, ST_OK);
 }
 
-static void held_read_release(struct backend *b, struct backend_read *r) {
-    (void)b;
-    (void)r;
+static void held_read_release(struct backend *, struct backend_read *) {
 }
 
 static void watch_cancel(struct op *op) {
@@ -90,15 +85,13 @@ static void watch_cancel(struct op *op) {
     op_complete(op, ST_CANCELED);
 }
 
-static void held_watch(struct backend *b, struct backend_watch *w) {
-    (void)b;
+static void held_watch(struct backend *, struct backend_watch *w) {
     held.watch = w;
     op_start(&w->op, watch_cancel);
     atomic_fetch_add(&held.watches_seen, 1);
 }
 
-static void held_trim(struct backend *b, struct backend_trim *t) {
-    (void)b;
+static void held_trim(struct backend *, struct backend_trim *t) {
     op_start(&t->op, NULL);
     op_complete(&t->op, ST_OK);
 }

@@ -10,7 +10,7 @@
 bool topic_name_is_valid(struct str name);
 
 /* Kafka's error_message for a name that is not valid. ptr NULL: no memory. */
-struct str topic_name_problem(struct arena *a, struct str name) MUST_USE;
+MUST_USE struct str topic_name_problem(struct arena *a, struct str name);
 
 /* Names that differ only in '.' and '_' are equal here: in Kafka they would have the same metric name, so the second one is refused. */
 int topic_name_compare_metric(struct str a, struct str b);

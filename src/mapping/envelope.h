@@ -25,7 +25,7 @@ struct envelope {
 };
 
 /* Reads and checks a whole payload. ST_BAD_RECORD: malformed (E-12). */
-enum status envelope_read(struct bytes payload, struct envelope *out) MUST_USE;
+MUST_USE enum status envelope_read(struct bytes payload, struct envelope *out);
 
 /* The next of headers_count headers, after envelope_read. */
 void envelope_header_next(struct bytes *at, struct record_header *out);

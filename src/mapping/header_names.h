@@ -9,5 +9,5 @@
 #define HEADER_NAMES_FEW 24
 
 /* Whether two headers have the same name, in O(count log count). The call may reorder the array. */
-bool header_names_repeat(struct record_header *headers, int32_t count) MUST_USE;
+MUST_USE bool header_names_repeat(struct record_header *headers, int32_t count);
 #endif

@@ -8,7 +8,7 @@
 #define PRODUCER_MASK ((UINT64_C(1) << MESSAGE_PRODUCER_BITS) - 1)
 
 struct message_ids message_ids_take(uint32_t count) {
-    static _Thread_local struct message_ids next;
+    static thread_local struct message_ids next;
     while (next.high == 0)
         random_fill(&next, sizeof next);
 

@@ -37,25 +37,25 @@ void message_map_init(struct message_map *m, struct scratch *out, int64_t from_o
  * ST_NO_MEMORY    the same batch may be added again
  * After an error, the messages before it are in the batch. After errors other than ST_NO_MEMORY, only message_map_finish may follow.
  */
-enum status message_map_add(struct message_map *m, const struct iggy_batch *b, int64_t bytes_max) MUST_USE;
+MUST_USE enum status message_map_add(struct message_map *m, const struct iggy_batch *b, int64_t bytes_max);
 
 /* The same for the messages of b from `rest` on. That stays before the first message that was not added. */
-enum status message_map_add_rest(struct message_map *m, const struct iggy_batch *b,
-                                 struct iggy_messages_iter *rest, int64_t bytes_max) MUST_USE;
+MUST_USE enum status message_map_add_rest(struct message_map *m, const struct iggy_batch *b,
+                                          struct iggy_messages_iter *rest, int64_t bytes_max);
 
 /*
  * The uncompressed batch, at the offset of its first message (E-13). It has no records if all messages were skipped, so that readers continue
  * after them. batch_out is borrowed from out. ST_NOT_FOUND: no message was added.
  */
-enum status message_map_finish(struct message_map *m, struct bytes *batch_out) MUST_USE;
+MUST_USE enum status message_map_finish(struct message_map *m, struct bytes *batch_out);
 void message_map_release(struct message_map *m); /* takes zeroed and released ones */
 
 /* The time of a message's record, in ms. m: zeroed, or between finish and init. ST_UNMAPPABLE: it is no record; ST_NO_MEMORY. */
-enum status message_map_time(struct message_map *m, const struct iggy_batch *b, const struct iggy_message *in,
-                             int64_t *ms_out) MUST_USE;
+MUST_USE enum status message_map_time(struct message_map *m, const struct iggy_batch *b,
+                                      const struct iggy_message *in, int64_t *ms_out);
 
 /* The latest of these times in a batch; INT64_MIN: it has no records. ST_BAD_RECORD: malformed; ST_NO_MEMORY. */
-enum status message_map_max_time(struct message_map *m, const struct iggy_batch *b, int64_t *ms_out) MUST_USE;
+MUST_USE enum status message_map_max_time(struct message_map *m, const struct iggy_batch *b, int64_t *ms_out);
 
 /* What compaction needs of a message. */
 struct message_summary {
@@ -65,6 +65,6 @@ struct message_summary {
 };
 
 /* m and the statuses as for message_map_time. */
-enum status message_map_summary(struct message_map *m, const struct iggy_batch *b,
-                                const struct iggy_message *in, struct message_summary *out) MUST_USE;
+MUST_USE enum status message_map_summary(struct message_map *m, const struct iggy_batch *b,
+                                         const struct iggy_message *in, struct message_summary *out);
 #endif

@@ -18,18 +18,19 @@
  * ST_BAD_RECORD: a timestamp below -1, or too large for microseconds in 64 bits (D1-12); ST_TOO_BIG: a message with more than 64,000,000 bytes
  * of payload (E-22), or a batch over 2 GiB; ST_NO_MEMORY.
  */
-enum status records_to_messages(const struct batch *b, struct bytes body, bool with_producer,
-                                struct iggy_batch_builder *out, struct bytes *batch_out,
-                                const char **reason_out) MUST_USE;
+MUST_USE enum status records_to_messages(const struct batch *b, struct bytes body, bool with_producer,
+                                         struct iggy_batch_builder *out, struct bytes *batch_out,
+                                         const char **reason_out);
 
 /*
  * The same with two options.
  * append_ms  for a topic with LogAppendTime: all messages get it, and a marker (E-4). -1: as above
  * producer   from message_producer: the ids have it, and the sequence numbers. 0: as above
  */
-enum status records_to_messages_at(const struct batch *b, struct bytes body, bool with_producer,
-                                   int64_t append_ms, uint64_t producer, struct iggy_batch_builder *out,
-                                   struct bytes *batch_out, const char **reason_out) MUST_USE;
+MUST_USE enum status records_to_messages_at(const struct batch *b, struct bytes body, bool with_producer,
+                                            int64_t append_ms, uint64_t producer,
+                                            struct iggy_batch_builder *out, struct bytes *batch_out,
+                                            const char **reason_out);
 
 /*
  * Makes Iggy batches of a batch in the embedded log, as an Iggy server would store them. It accepts each batch that batch_check accepts:
@@ -51,16 +52,16 @@ struct records_map {
 };
 
 /* b, body: as above, with its offset in the log. ST_BAD_RECORD: malformed. */
-enum status records_map_init(struct records_map *m, const struct batch *b, struct bytes body,
-                             int64_t from_offset) MUST_USE;
+MUST_USE enum status records_map_init(struct records_map *m, const struct batch *b, struct bytes body,
+                                      int64_t from_offset);
 
 /*
  * The next Iggy batch, without producer section. Its append time is the latest time of the Kafka batch.
  * bytes_max  size limit, >= 0; the first message may exceed it
  * ST_NOT_FOUND: there are no more; ST_TOO_BIG: a message over 2 GiB; ST_NO_MEMORY: may be repeated.
  */
-enum status records_map_next(struct records_map *m, int64_t bytes_max, struct iggy_batch_builder *out,
-                             struct bytes *batch_out) MUST_USE;
+MUST_USE enum status records_map_next(struct records_map *m, int64_t bytes_max,
+                                      struct iggy_batch_builder *out, struct bytes *batch_out);
 
 /* How many envelopes the functions above have made in this process (E-20). */
 int64_t records_enveloped_count(void);

@@ -26,13 +26,13 @@ struct topic_map {
  * key    "default_stream" at the top level; "stream" or "topic" of a topic
  * ST_INVALID: an unknown or repeated key, or an invalid name, as `problem` says; ST_NO_MEMORY.
  */
-enum status topic_map_set(struct topic_map *m, struct str topic, struct str key, struct str value) MUST_USE;
+MUST_USE enum status topic_map_set(struct topic_map *m, struct str topic, struct str key, struct str value);
 
 /*
  * Ends the changes. ST_INVALID: no default stream (A-50), a topic without stream or topic, or two Kafka names for one Iggy topic (A-53);
  * ST_NO_MEMORY.
  */
-enum status topic_map_seal(struct topic_map *m) MUST_USE;
+MUST_USE enum status topic_map_seal(struct topic_map *m);
 
 /* Whether Kafka allows a topic of this name. Clients see no other topics. */
 bool topic_map_is_kafka_name(struct str name);

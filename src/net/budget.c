@@ -176,8 +176,8 @@ void budget_take(struct budget *b, struct budget_wait *wait, int64_t bytes) {
 
     /* Without memory for the timer, the wait is only not reported. */
     if (waits)
-        (void)!timer_set(loop_timers(wait->op.loop), &wait->timer, wait_on_long,
-                         loop_now_ms(wait->op.loop) + BUDGET_LONG_WAIT_MS);
+        (void)timer_set(loop_timers(wait->op.loop), &wait->timer, wait_on_long,
+                        loop_now_ms(wait->op.loop) + BUDGET_LONG_WAIT_MS);
 }
 
 void budget_finished(struct budget *b, struct budget_wait *wait) {

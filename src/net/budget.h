@@ -36,7 +36,7 @@ struct budget_wait {
 };
 
 /* Without shares, each use may reserve everything. ST_NO_MEMORY. */
-enum status budget_new(int64_t bytes_max, struct budget **out) MUST_USE;
+MUST_USE enum status budget_new(int64_t bytes_max, struct budget **out);
 void budget_free(struct budget *b); /* takes NULL */
 
 /* Before other threads use b. finish_bytes: the largest request. The sum must be below bytes_max. */
@@ -52,11 +52,11 @@ int64_t budget_long_waits_count(void);
 int64_t budget_largest(const struct budget *b);
 
 /* Reserve now. False: there are not enough bytes, or others wait; BUDGET_FINISH ignores those. Any thread. */
-bool budget_try_for(struct budget *b, enum budget_use use, int64_t bytes) MUST_USE;
-bool budget_try(struct budget *b, int64_t bytes) MUST_USE; /* with BUDGET_SMALL */
+MUST_USE bool budget_try_for(struct budget *b, enum budget_use use, int64_t bytes);
+MUST_USE bool budget_try(struct budget *b, int64_t bytes); /* with BUDGET_SMALL */
 
 /* Reserve now, for a request that is already being processed: all but small_bytes, even if others wait. Any thread. */
-bool budget_grow(struct budget *b, int64_t bytes) MUST_USE;
+MUST_USE bool budget_grow(struct budget *b, int64_t bytes);
 
 /* Reserve as soon as there are enough bytes. After op_init of wait->op, which can be cancelled. On wait->op.loop. */
 void budget_take(struct budget *b, struct budget_wait *wait, int64_t bytes);

@@ -90,8 +90,7 @@ static void queue_take_all(void *arg) {
     queue.tried_while_waiting = budget_try(queue.b, 1);
 }
 
-static void queue_cancel_first(void *arg) {
-    (void)arg;
+static void queue_cancel_first(void *) {
     op_cancel(&queue.waits[0].op);
     op_cancel(&queue.waits[0].op);
 }
@@ -182,14 +181,12 @@ static void race_done(struct op *op) {
     gate_add(&race.done, 1);
 }
 
-static void race_take(void *arg) {
-    (void)arg;
+static void race_take(void *) {
     op_init(&race.wait.op, race.loop, race_done);
     budget_take(race.b, &race.wait, 10);
 }
 
-static void race_cancel(struct op *op) {
-    (void)op;
+static void race_cancel(struct op *) {
     op_cancel(&race.wait.op);
     gate_add(&race.done, 1);
 }

@@ -23,8 +23,8 @@ struct cert cert_make(struct cert_wish wish);
 void cert_free(struct cert *c);
 
 /* tls_server_new for clients that must show a certificate, unless client_ca_file is NULL. */
-enum status server_tls_new(const char *cert_file, const char *key_file, const char *client_ca_file,
-                           struct tls **out, char reason_out[TLS_REASON_BYTES]) MUST_USE;
+MUST_USE enum status server_tls_new(const char *cert_file, const char *key_file, const char *client_ca_file,
+                                    struct tls **out, char reason_out[TLS_REASON_BYTES]);
 
 struct tls *client_context(const struct cert *roots);
 struct tls *server_context(const struct cert *own,

@@ -98,7 +98,7 @@ static void conn_shake(struct conn *c) {
  * handshakes wait, they get as much of the loop's time as all other work.
  */
 void conn_shake_in_turn(struct conn *c) {
-    static _Thread_local struct {
+    static thread_local struct {
         uint64_t polls_count;
         int64_t left_us; /* until the next poll */
         int64_t full_us; /* when a handshake first had to wait for that poll; 0: none had to */

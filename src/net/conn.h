@@ -96,7 +96,7 @@ void conn_local(const struct conn *c, char out[CONN_ADDRESS_BYTES]);
  * ST_NOT_FOUND: there is no certificate; ST_INVALID: the subject is too long, or not valid.
  */
 #define CONN_SUBJECT_BYTES 1024
-enum status conn_subject(const struct conn *c, char out[CONN_SUBJECT_BYTES]) MUST_USE;
+MUST_USE enum status conn_subject(const struct conn *c, char out[CONN_SUBJECT_BYTES]);
 
 /* The kernel's smoothed round-trip time; 0: unknown. One system call. */
 int64_t conn_rtt_us(const struct conn *c);

@@ -108,7 +108,7 @@ struct conn {
 void conn_shake_in_turn(struct conn *c);
 
 /* Serve a connection that was accepted from peer. ST_NO_MEMORY: the caller still owns fd. Any thread. */
-enum status conn_new(struct conn_home *home, int fd, const char *peer) MUST_USE;
+MUST_USE enum status conn_new(struct conn_home *home, int fd, const char *peer);
 
 /*
  * The same in steps, for the connector. On the loop.
@@ -116,8 +116,8 @@ enum status conn_new(struct conn_home *home, int fd, const char *peer) MUST_USE;
  * conn_start      begins the TLS handshake. False: the connection closes without on_open
  * conn_open_soon  calls on_open later, also if the connection has been closed by then
  */
-struct conn *conn_make(struct conn_home *home, int fd, const char *peer) MUST_USE;
-bool conn_start(struct conn *c) MUST_USE;
+MUST_USE struct conn *conn_make(struct conn_home *home, int fd, const char *peer);
+MUST_USE bool conn_start(struct conn *c);
 void conn_open_soon(struct conn *c);
 
 /* For listener_move. On its way, c is in the list of no home, so a drain does not find it. */
@@ -183,16 +183,16 @@ void conn_report_end(struct conn *c); /* call on_reading_end, once */
  * conn_tls_send     as send. After EAGAIN, the next call must begin with the same bytes
  * conn_tls_say_end  sends close_notify if the kernel takes it now. Its loss does no harm, because frames have lengths
  */
-enum status conn_tls_new(struct conn *c, const char *name) MUST_USE;
+MUST_USE enum status conn_tls_new(struct conn *c, const char *name);
 void conn_tls_free(struct conn *c);
 bool conn_tls_is_shaking(const struct conn *c);
 bool conn_tls_has_sent(const struct conn *c);
 bool conn_tls_wants_write(const struct conn *c);
 bool conn_tls_has_more(const struct conn *c);
 const char *conn_tls_failed(const struct conn *c);
-enum status conn_tls_shake(struct conn *c) MUST_USE;
-ssize_t conn_tls_recv(struct conn *c, void *out, size_t len) MUST_USE;
-ssize_t conn_tls_send(struct conn *c, const void *data, size_t len) MUST_USE;
+MUST_USE enum status conn_tls_shake(struct conn *c);
+MUST_USE ssize_t conn_tls_recv(struct conn *c, void *out, size_t len);
+MUST_USE ssize_t conn_tls_send(struct conn *c, const void *data, size_t len);
 void conn_tls_say_end(struct conn *c);
 
 /* conn_write.c */

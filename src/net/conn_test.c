@@ -643,12 +643,10 @@ TEST(an_answer_after_conn_close_is_canceled_before_on_closed) {
 static struct op many[2500], late;
 static struct session *late_session;
 
-static void do_nothing(struct op *op) {
-    (void)op;
+static void do_nothing(struct op *) {
 }
 
-static void write_late(struct op *op) {
-    (void)op;
+static void write_late(struct op *) {
     session_answer(late_session, 10);
 }
 
@@ -761,16 +759,16 @@ TEST(any_failing_allocation_costs_one_connection_at_most) {
         static uint8_t large[300000];
         size_t len = frame_make(large, 'e', sizeof large - 4);
         mem_fail_at(nth);
-        (void)!send(fd, half, 3, MSG_NOSIGNAL);
+        (void)send(fd, half, 3, MSG_NOSIGNAL);
         server_settle(s);
-        (void)!send(fd, half + 3, 5, MSG_NOSIGNAL);
+        (void)send(fd, half + 3, 5, MSG_NOSIGNAL);
         for (size_t at = 0; at < len;) {
             ssize_t n = send(fd, large + at, len - at, MSG_NOSIGNAL);
             if (n <= 0)
                 break;
             at += (size_t)n;
         }
-        (void)!shutdown(fd, SHUT_WR);
+        (void)shutdown(fd, SHUT_WR);
         CHECK(client_is_closed(fd));
         bool over = mem_fail_pending();
         mem_fail_at(0);

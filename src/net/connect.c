@@ -171,11 +171,10 @@ static void connector_on_shaken(struct conn *c, enum status st) {
     attempt_end(a, st == ST_INVALID || st == ST_TIMED_OUT || st == ST_NO_MEMORY ? st : ST_UNAVAILABLE);
 }
 
-static void attempt_on_writable(uv_poll_t *handle, int err, int events) {
+static void attempt_on_writable(uv_poll_t *handle, int err, int) {
     struct attempt *a = handle->data;
     int error = 0;
     socklen_t len = sizeof error;
-    (void)events;
     if (getsockopt(a->fd, SOL_SOCKET, SO_ERROR, &error, &len) != 0)
         error = errno;
     else if (error == 0 && err) /* err is the same for all errors of a socket */

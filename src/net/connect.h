@@ -18,7 +18,7 @@ struct connector_settings {
 };
 
 /* ST_NO_MEMORY. */
-enum status connector_new(const struct connector_settings *settings, struct connector **out) MUST_USE;
+MUST_USE enum status connector_new(const struct connector_settings *settings, struct connector **out);
 
 /* One attempt to connect. Embedded by its user. */
 struct connect {

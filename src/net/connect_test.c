@@ -68,8 +68,7 @@ static void dialer_on_frame(struct conn *c, struct frame *f) {
     gate_add(&d->frames, 1);
 }
 
-static void dialer_on_hangup(struct conn *c) {
-    (void)c;
+static void dialer_on_hangup(struct conn *) {
 }
 
 static void dialer_on_reading_end(struct conn *c) {

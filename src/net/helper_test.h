@@ -18,8 +18,8 @@ struct gate {
 
 void gate_add(struct gate *g, int64_t n);
 int64_t gate_value(struct gate *g);
-bool gate_wait(struct gate *g,
-               int64_t value) MUST_USE; /* until it is at least value; false: not within 20 seconds */
+MUST_USE bool gate_wait(struct gate *g,
+                        int64_t value); /* until it is at least value; false: not within 20 seconds */
 
 /* count loops that run, at most 4; they end in loops_stop. */
 void loops_run(struct loop **loops, int count);

@@ -50,8 +50,8 @@ struct host_addresses host_addresses_of(const struct addrinfo *found, int error)
  * name        "host:port". A changed name discards the cached addresses
  * has_waited  the attempt has asked before, so it accepts the result of the last lookup
  */
-enum host_step known_host_next(struct known_host *h, const char *name, bool has_waited, int64_t now_ms,
-                               struct host_addresses *out) MUST_USE;
+MUST_USE enum host_step known_host_next(struct known_host *h, const char *name, bool has_waited,
+                                        int64_t now_ms, struct host_addresses *out);
 
 /* Ends the lookup, however late. True: it has failed, and the previous addresses stay in use. */
 bool known_host_store(struct known_host *h, const char *name, const struct host_addresses *found);

@@ -143,9 +143,8 @@ static void listener_take(struct listener *l, int fd, const struct sockaddr_stor
     }
 }
 
-static void listener_on_connection(uv_poll_t *handle, int err, int events) {
+static void listener_on_connection(uv_poll_t *handle, int err, int) {
     struct listener *l = handle->data;
-    (void)events;
     for (int i = 0; i < ACCEPTS_MAX && !err; i++) {
         struct sockaddr_storage from;
         socklen_t from_len = sizeof from;

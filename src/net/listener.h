@@ -21,16 +21,16 @@ struct listener_settings {
  * A listening socket for code that accepts by itself; the caller closes *fd_out. port_out: the bound port.
  * ST_INVALID: not an address; ST_IN_USE; ST_IO (errno). Any thread.
  */
-enum status listener_socket(const char *address, int *fd_out, int *port_out) MUST_USE;
+MUST_USE enum status listener_socket(const char *address, int *fd_out, int *port_out);
 
 /*
  * The same without listening. While *fd_out is open, the kernel does not choose the port as a free one, but a
  * listener that names the port gets it.
  */
-enum status listener_reserve(const char *address, int *fd_out, int *port_out) MUST_USE;
+MUST_USE enum status listener_reserve(const char *address, int *fd_out, int *port_out);
 
 /* Bind, before the loops start. Statuses as listener_socket, and ST_NO_MEMORY. */
-enum status listener_new(const struct listener_settings *settings, struct listener **out) MUST_USE;
+MUST_USE enum status listener_new(const struct listener_settings *settings, struct listener **out);
 
 int listener_port(const struct listener *l); /* the bound one */
 void listener_open(struct listener *l);      /* begin to accept; any thread */

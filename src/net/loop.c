@@ -37,7 +37,7 @@ struct loop {
     uint8_t scratch[LOOP_SCRATCH_BYTES];
 };
 
-static _Thread_local struct loop *current;
+static thread_local struct loop *current;
 
 static void loop_run_op(struct link *l) {
     struct op *op = container_of(l, struct op, link);
@@ -96,11 +96,9 @@ static void loop_on_after_poll(uv_check_t *handle) {
     loop_run_all(loop);
 }
 
-static void loop_on_wake(uv_poll_t *handle, int failed, int events) {
+static void loop_on_wake(uv_poll_t *handle, int, int) {
     struct loop *loop = handle->data;
     uint64_t count;
-    (void)failed;
-    (void)events;
     ssize_t ignored = read(loop->wake_fd, &count, sizeof count);
     (void)ignored;
 }

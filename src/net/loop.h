@@ -11,10 +11,10 @@
 struct timers;
 
 /* A loop that does not run yet. index: for the thread's name. ST_NO_MEMORY, ST_IO. */
-enum status loop_new(int index, struct loop **out) MUST_USE;
+MUST_USE enum status loop_new(int index, struct loop **out);
 
 /* Start its thread. ST_IO. */
-enum status loop_start(struct loop *loop) MUST_USE;
+MUST_USE enum status loop_start(struct loop *loop);
 
 /*
  * Wait until all sockets of the loop are closed and everything that was posted has run, and end its thread. What is posted later never runs. Does not

@@ -107,7 +107,7 @@ static void busy_run(struct op *op) {
     struct busy *b = container_of(op, struct busy, op);
     if (b->runs++ == 0) {
         gate_add(&b->started, 1);
-        (void)!gate_wait(&b->posted, 1);
+        (void)gate_wait(&b->posted, 1);
     }
     if (b->runs == 100) {
         gate_add(&b->over, 1);

@@ -26,7 +26,7 @@ struct records_memory {
 };
 
 /* On zeroed memory. purpose: as in budget_describe. ST_NO_MEMORY. */
-enum status records_memory_init(struct records_memory *m, int64_t bytes_max, const char *purpose) MUST_USE;
+MUST_USE enum status records_memory_init(struct records_memory *m, int64_t bytes_max, const char *purpose);
 void records_memory_release(struct records_memory *m);
 int64_t records_memory_used_bytes(const struct records_memory *m);
 
@@ -47,14 +47,14 @@ int64_t reservation_begin(struct reservation *r, int64_t wanted_bytes);
 int64_t reservation_short_reads_count(void);
 
 /* Has at least so many bytes afterwards, if they are free now. False: nothing has changed. */
-bool reservation_grow(struct reservation *r, int64_t bytes) MUST_USE;
+MUST_USE bool reservation_grow(struct reservation *r, int64_t bytes);
 
 /*
  * Makes room for the first batch of a read, which may exceed the read's limit (KIP-74). False: the read must
  * return no records. That holds for all further calls, until the next reservation_begin or reservation_wait.
  * Without a reservation (NULL), everything fits.
  */
-bool reservation_fit(struct reservation *r, int64_t batch_bytes) MUST_USE;
+MUST_USE bool reservation_fit(struct reservation *r, int64_t batch_bytes);
 
 static inline bool reservation_lacks(const struct reservation *r) {
     return r && r->lacking_bytes > 0;
@@ -65,7 +65,7 @@ static inline bool reservation_lacks(const struct reservation *r) {
  * be cancelled. `done` must call reservation_resume, which returns false after a cancellation.
  */
 void reservation_wait(struct reservation *r, int64_t wanted_bytes, struct loop *loop, op_fn *done);
-bool reservation_resume(struct reservation *r) MUST_USE;
+MUST_USE bool reservation_resume(struct reservation *r);
 
 /* Changes the bytes to those in use, even if they are not free. 0 returns all, and ends a reservation. */
 void reservation_set(struct reservation *r, int64_t bytes);

@@ -116,6 +116,6 @@ TEST(a_waiting_batch_comes_first_and_holds_up_no_small_read) {
 
 TEST_OOM(records_memory_init_survives_a_failing_allocation) {
     struct records_memory m = {0};
-    (void)!records_memory_init(&m, MIB, "tests");
+    (void)records_memory_init(&m, MIB, "tests");
     records_memory_release(&m);
 }

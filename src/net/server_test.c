@@ -376,8 +376,7 @@ void server_resume(struct server *s, int session) {
     server_call(s, session, resume_now);
 }
 
-static void nothing(void *arg) {
-    (void)arg;
+static void nothing(void *) {
 }
 
 /* The first call may join an iteration that has looked at the sockets before; then accept, start, read. */

@@ -17,13 +17,13 @@ struct timer {
 };
 
 /* Call fire once, at due_ms or soon after. A timer that is set already gets the new time, which never fails. ST_NO_MEMORY. */
-enum status timer_set(struct timers *timers, struct timer *t, timer_fn *fire, int64_t due_ms) MUST_USE;
+MUST_USE enum status timer_set(struct timers *timers, struct timer *t, timer_fn *fire, int64_t due_ms);
 
 /* No effect if t is not set. */
 void timer_clear(struct timers *timers, struct timer *t);
 
 /* For loop.c. timers_close before the last uv_run, timers_free after it. */
-enum status timers_new(struct uv_loop_s *uv, struct timers **out) MUST_USE;
+MUST_USE enum status timers_new(struct uv_loop_s *uv, struct timers **out);
 void timers_close(struct timers *timers); /* takes NULL */
 void timers_free(struct timers *timers);  /* takes NULL */
 

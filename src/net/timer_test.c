@@ -80,7 +80,7 @@ static struct {
 static void chain_fire(struct timer *t) {
     chain.fires++;
     timer_clear(chain.b->timers, &chain.t[1]);
-    (void)!timer_set(chain.b->timers, t, chain_fire, 0); /* has room: it was just taken out */
+    (void)timer_set(chain.b->timers, t, chain_fire, 0); /* has room: it was just taken out */
 }
 
 TEST(a_timer_may_clear_another_that_is_due_and_set_itself_without_holding_the_loop) {
@@ -120,8 +120,8 @@ static void real_late_fire(struct timer *t) {
 static void real_begin(void *arg) {
     struct real *r = arg;
     r->set_at_ms = loop_now_ms(r->loop);
-    (void)!timer_set(loop_timers(r->loop), &r->late, real_late_fire, r->set_at_ms + 60000);
-    (void)!timer_set(loop_timers(r->loop), &r->soon, real_soon_fire, r->set_at_ms + 20);
+    (void)timer_set(loop_timers(r->loop), &r->late, real_late_fire, r->set_at_ms + 60000);
+    (void)timer_set(loop_timers(r->loop), &r->soon, real_soon_fire, r->set_at_ms + 20);
 }
 
 TEST(a_loop_fires_its_earliest_timer_when_it_is_due_and_not_before) {

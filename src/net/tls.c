@@ -64,9 +64,7 @@ enum protocol_guess tls_other_protocol(const SSL *ssl) {
     return (enum protocol_guess)(intptr_t)BIO_get_app_data(SSL_get_rbio(ssl));
 }
 
-static long socket_ctrl(BIO *b, int command, long number, void *pointer) {
-    (void)number;
-    (void)pointer;
+static long socket_ctrl(BIO *b, int command, long, void *) {
     if (command == BIO_CTRL_EOF)
         return BIO_test_flags(b, BIO_FLAGS_IN_EOF) != 0;
     return command == BIO_CTRL_FLUSH;
@@ -107,11 +105,7 @@ static bool has_wrong_form(const char *file, enum pem_need need, char reason[TLS
     return problem != NULL;
 }
 
-static int no_password(char *out, int size, int writes, void *user) {
-    (void)out;
-    (void)size;
-    (void)writes;
-    (void)user;
+static int no_password(char *, int, int, void *) {
     return -1; /* else OpenSSL asks for it on the terminal */
 }
 

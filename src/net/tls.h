@@ -14,14 +14,14 @@ struct tls;
  * reason_out  on failure: one sentence with the file and the cause
  * ST_INVALID: the file is not readable, or not PEM; ST_NO_MEMORY
  */
-enum status tls_client_new(const char *ca_file, struct tls **out, char reason_out[TLS_REASON_BYTES]) MUST_USE;
+MUST_USE enum status tls_client_new(const char *ca_file, struct tls **out, char reason_out[TLS_REASON_BYTES]);
 
 /*
  * As tls_client_new, but the server's own certificate must be in cert_file. Its names, dates and authority do
  * not count. Not for tls_reload.
  */
-enum status tls_pinned_client_new(const char *cert_file, struct tls **out,
-                                  char reason_out[TLS_REASON_BYTES]) MUST_USE;
+MUST_USE enum status tls_pinned_client_new(const char *cert_file, struct tls **out,
+                                           char reason_out[TLS_REASON_BYTES]);
 
 struct tls_server_settings {
     const char *cert_file, *key_file; /* PEM: the certificate with its chain, and its key */
@@ -30,14 +30,14 @@ struct tls_server_settings {
 };
 
 /* For accepted connections. Statuses as tls_client_new; ST_INVALID also if key and certificate do not match. */
-enum status tls_server_new(const struct tls_server_settings *settings, struct tls **out,
-                           char reason_out[TLS_REASON_BYTES]) MUST_USE;
+MUST_USE enum status tls_server_new(const struct tls_server_settings *settings, struct tls **out,
+                                    char reason_out[TLS_REASON_BYTES]);
 
 /*
  * Read the files again, for new connections. Earlier sessions cannot be resumed afterwards. Nothing changes on
  * failure. Any thread.
  */
-enum status tls_reload(struct tls *t, char reason_out[TLS_REASON_BYTES]) MUST_USE;
+MUST_USE enum status tls_reload(struct tls *t, char reason_out[TLS_REASON_BYTES]);
 
 enum tls_part {
     TLS_OWN,   /* the first certificate of cert_file */

@@ -13,13 +13,13 @@
  * A new TLS connection on fd, which the caller still owns. name: the host name or IP address that the server's certificate must have; NULL: this side
  * is the server. Returns NULL if there is no memory, or if name is not valid. Any thread.
  */
-SSL *tls_open(struct tls *t, int fd, const char *name) MUST_USE;
+MUST_USE SSL *tls_open(struct tls *t, int fd, const char *name);
 
 /*
  * Stores the dates of a server after its handshake, for TLS_PEERS. Returns a reference, which the connection
  * holds until it closes; NULL: no memory. Any thread.
  */
-struct tls_peer *tls_note_peer(struct tls *t, const SSL *ssl, const char *address) MUST_USE;
+MUST_USE struct tls_peer *tls_note_peer(struct tls *t, const SSL *ssl, const char *address);
 
 /* GUESS_HTTP or GUESS_PROXY if the peer's first bytes were of that protocol; otherwise GUESS_NONE. */
 enum protocol_guess tls_other_protocol(const SSL *ssl);
@@ -35,7 +35,7 @@ void tls_subject_write(const X509_NAME *name, char out[TLS_SUBJECT_BYTES]);
 void tls_dates_read(SSL_CTX *ctx, struct tls_expiry out[TLS_FILE_PARTS]);
 
 /* The list behind tls_note_peer; NULL is the empty one. The caller holds the list's lock. */
-struct tls_peer *tls_peers_put(struct tls_peer **list, const SSL *ssl, const char *address) MUST_USE;
+MUST_USE struct tls_peer *tls_peers_put(struct tls_peer **list, const SSL *ssl, const char *address);
 struct tls_expiry tls_peers_expiry(const struct tls_peer *list);
 void tls_peers_release(struct tls_peer **list);
 

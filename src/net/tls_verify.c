@@ -9,8 +9,7 @@ int64_t tls_seconds_of(const ASN1_TIME *at) {
     return at && ASN1_TIME_to_tm(at, &fields) == 1 ? (int64_t)timegm(&fields) : INT64_MAX;
 }
 
-int tls_accept_pinned(X509_STORE_CTX *chain, void *unused) {
-    (void)unused;
+int tls_accept_pinned(X509_STORE_CTX *chain, void *) {
     const X509 *shown = X509_STORE_CTX_get0_cert(chain);
     STACK_OF(X509) *pinned = X509_STORE_CTX_get1_certs(chain, X509_get_subject_name(shown));
     bool is_pinned = false;
@@ -73,8 +72,7 @@ void tls_lists_prepare(SSL_CTX *ctx) {
 /* ---- session tickets ---- */
 
 /* Stores the first expiry of the client's chain in the ticket. A resumed session already has that time. */
-static int ticket_on_issue(SSL *ssl, void *unused) {
-    (void)unused;
+static int ticket_on_issue(SSL *ssl, void *) {
     if (SSL_session_reused(ssl))
         return 1;
 
@@ -88,12 +86,8 @@ static int ticket_on_issue(SSL *ssl, void *unused) {
 }
 
 /* An ignored ticket leads to a full handshake, in which the client can show a newer certificate. */
-static SSL_TICKET_RETURN ticket_on_return(SSL *ssl, SSL_SESSION *session, const unsigned char *key_name,
-                                          size_t key_name_len, SSL_TICKET_STATUS status, void *unused) {
-    (void)ssl;
-    (void)key_name;
-    (void)key_name_len;
-    (void)unused;
+static SSL_TICKET_RETURN ticket_on_return(SSL *, SSL_SESSION *session, const unsigned char *, size_t,
+                                          SSL_TICKET_STATUS status, void *) {
     if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW)
         return SSL_TICKET_RETURN_IGNORE_RENEW;
 

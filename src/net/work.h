@@ -35,7 +35,7 @@ struct work {
  * Start one thread for each kind. A kind gets more when all of its threads are busy, and keeps them: at most
  * threads_count, unless it has its own limit. Before the first work_submit. ST_NO_MEMORY, ST_IO.
  */
-enum status work_start(int threads_count) MUST_USE;
+MUST_USE enum status work_start(int threads_count);
 
 /* The most threads that one kind may have. Before work_start. */
 void work_set_threads(enum work_kind kind, int threads_count);

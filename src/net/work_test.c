@@ -36,9 +36,8 @@ TEST(work_stop_runs_all_that_was_submitted_in_the_order_of_submission) {
         CHECK_EQ(order[i], i);
 }
 
-static void submit_bulk_and_then_others(struct work *first) {
+static void submit_bulk_and_then_others(struct work *) {
     static struct numbered_work w[100];
-    (void)first;
     for (int i = 0; i < 100; i++) {
         w[i] = (struct numbered_work){.w.is_bulk = i < 97, .number = i};
         work_submit(WORK_RECORDS, &w[i].w, note_order);
@@ -83,8 +82,7 @@ TEST(work_may_submit_itself_from_its_own_run) {
 static struct gate arrived = GATE_INIT;
 static int missed;
 
-static void meet(struct work *w) {
-    (void)w;
+static void meet(struct work *) {
     gate_add(&arrived, 1);
     if (!gate_wait(&arrived, 3))
         missed++;
@@ -131,8 +129,7 @@ TEST(a_thousand_pieces_complete_ops_on_a_loop) {
     loops_stop(&loop, 1);
 }
 
-static void count_run(struct work *w) {
-    (void)w;
+static void count_run(struct work *) {
     gate_add(&arrived, 1);
 }
 

@@ -16,13 +16,13 @@
 static_assert(DOWNLOAD_REASON_BYTES >= CURL_ERROR_SIZE, "libcurl writes the reason");
 
 static struct {
-    __typeof__(curl_global_init) *global_init;
-    __typeof__(curl_easy_init) *init;
-    __typeof__(curl_easy_setopt) *set;
-    __typeof__(curl_easy_perform) *perform;
-    __typeof__(curl_easy_getinfo) *get;
-    __typeof__(curl_easy_cleanup) *cleanup;
-    __typeof__(curl_easy_strerror) *text;
+    typeof(curl_global_init) *global_init;
+    typeof(curl_easy_init) *init;
+    typeof(curl_easy_setopt) *set;
+    typeof(curl_easy_perform) *perform;
+    typeof(curl_easy_getinfo) *get;
+    typeof(curl_easy_cleanup) *cleanup;
+    typeof(curl_easy_strerror) *text;
 } curl;
 
 enum status download_setup(char reason[DOWNLOAD_REASON_BYTES]) {
@@ -53,8 +53,7 @@ static size_t download_on_data(const char *data, size_t size, size_t count, void
     return count;
 }
 
-static int download_on_progress(void *user, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d) {
-    (void)a, (void)b, (void)c, (void)d;
+static int download_on_progress(void *user, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
     return atomic_load(((const struct download *)user)->is_over);
 }
 

@@ -21,11 +21,11 @@ struct download {
 };
 
 /* Loads the library for the life of the process. Not beside another call. ST_NOT_FOUND, with a reason. */
-enum status download_setup(char reason[DOWNLOAD_REASON_BYTES]) MUST_USE;
+MUST_USE enum status download_setup(char reason[DOWNLOAD_REASON_BYTES]);
 
 /*
  * Blocks for up to DOWNLOAD_MS_MAX, or as long as a name server does. Follows redirects only to HTTPS, and
  * uses the proxy of the variable https_proxy. ST_UNAVAILABLE, with a reason.
  */
-enum status download_run(struct download *d, char reason[DOWNLOAD_REASON_BYTES]) MUST_USE;
+MUST_USE enum status download_run(struct download *d, char reason[DOWNLOAD_REASON_BYTES]);
 #endif

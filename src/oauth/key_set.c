@@ -82,9 +82,7 @@ static json_t *public_part(const json_t *jwk) {
 }
 
 /* The library would print its errors. The arguments are those of jose_cfg_err_t. */
-static void ignore_error(void *user, const char *file, int line, uint64_t error, const char *format,
-                         va_list values) {
-    (void)user, (void)file, (void)line, (void)error, (void)format, (void)values;
+static void ignore_error(void *, const char *, int, uint64_t, const char *, va_list) {
 }
 
 /* For one thread. NULL: no memory. */

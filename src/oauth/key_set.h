@@ -14,7 +14,7 @@ struct key_set;
  * Keeps the keys for signatures: RSA with 2,048 to 8,192 bits, and ECDSA. The set may be empty.
  * ST_INVALID: the text is no JWKS, and problem says why; ST_TOO_BIG: it has too many keys; ST_NO_MEMORY.
  */
-enum status key_set_new(struct str json, struct key_set **out, char problem[KEY_SET_PROBLEM_BYTES]) MUST_USE;
+MUST_USE enum status key_set_new(struct str json, struct key_set **out, char problem[KEY_SET_PROBLEM_BYTES]);
 void key_set_free(struct key_set *set); /* takes NULL */
 
 int32_t key_set_count(const struct key_set *set);
@@ -24,5 +24,5 @@ bool key_set_equal(const struct key_set *a, const struct key_set *b); /* by thei
  * Verifies the signature of a token that token_read has accepted. One without a key id is tried with the
  * first few keys of its type. TOKEN_UNKNOWN_KEY: a newer set may have the key; TOKEN_WRONG_SIGNATURE.
  */
-enum token_fault key_set_verify(const struct key_set *set, const struct token *token) MUST_USE;
+MUST_USE enum token_fault key_set_verify(const struct key_set *set, const struct token *token);
 #endif

@@ -18,6 +18,6 @@ enum key_source_kind key_source_kind(const char *source);
  * Blocks. A URL needs download_setup; ca_file and is_over are those of struct download.
  * All errors write a reason: ST_UNAVAILABLE; those of key_set_new.
  */
-enum status key_source_load(const char *source, const char *ca_file, const _Atomic bool *is_over,
-                            struct key_set **out, char reason[DOWNLOAD_REASON_BYTES]) MUST_USE;
+MUST_USE enum status key_source_load(const char *source, const char *ca_file, const _Atomic bool *is_over,
+                                     struct key_set **out, char reason[DOWNLOAD_REASON_BYTES]);
 #endif

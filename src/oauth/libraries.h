@@ -19,16 +19,16 @@ struct library_function {
 };
 
 /* Sets the pointers. False: dlerror says why. Any thread. */
-bool library_load(const char *file, const struct library_function *functions, size_t count) MUST_USE;
+MUST_USE bool library_load(const char *file, const struct library_function *functions, size_t count);
 
 struct jose_functions {
-    __typeof__(jose_b64_dec_buf) *decode;
-    __typeof__(jose_b64_enc_buf) *encode;
-    __typeof__(jose_cfg) *settings_new;
-    __typeof__(jose_cfg_set_err_func) *set_error_handler;
-    __typeof__(jose_cfg_decref) *settings_unref;
-    __typeof__(jose_openssl_jwk_to_EVP_PKEY) *import_key;
-    __typeof__(jose_jws_ver) *verify;
+    typeof(jose_b64_dec_buf) *decode;
+    typeof(jose_b64_enc_buf) *encode;
+    typeof(jose_cfg) *settings_new;
+    typeof(jose_cfg_set_err_func) *set_error_handler;
+    typeof(jose_cfg_decref) *settings_unref;
+    typeof(jose_openssl_jwk_to_EVP_PKEY) *import_key;
+    typeof(jose_jws_ver) *verify;
 };
 
 /* NULL: the library is missing, and nothing of token.h and key_set.h may be called. Any thread. */

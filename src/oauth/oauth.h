@@ -33,14 +33,14 @@ struct oauth_settings {
  * Reads a file of keys at once, but makes no connection. Before other threads use libcurl.
  * ST_INVALID: the JWKS file, the CA file or a library is unusable, and reason says why; ST_NO_MEMORY.
  */
-enum status oauth_new(const struct oauth_settings *settings, struct oauth **out,
-                      char reason[OAUTH_REASON_BYTES]) MUST_USE;
+MUST_USE enum status oauth_new(const struct oauth_settings *settings, struct oauth **out,
+                               char reason[OAUTH_REASON_BYTES]);
 
 /* For --check-config, in place of oauth_start: logs a warning if a file of keys has no usable one. */
 void oauth_warn_of_file(struct oauth *o);
 
 /* Starts the thread. Once, before the first check. ST_NO_MEMORY. */
-enum status oauth_start(struct oauth *o) MUST_USE;
+MUST_USE enum status oauth_start(struct oauth *o);
 
 /* After the last check has ended. Blocks until a download is over. Takes NULL. */
 void oauth_free(struct oauth *o);

@@ -53,8 +53,8 @@ struct token {
 };
 
 /* Always writes out. Lack of memory counts as TOKEN_MALFORMED. */
-enum token_fault token_read(struct str text, const struct token_rules *rules, int64_t now_wall_ms,
-                            struct token *out) MUST_USE;
+MUST_USE enum token_fault token_read(struct str text, const struct token_rules *rules, int64_t now_wall_ms,
+                                     struct token *out);
 
 /* For the log. Static text. */
 const char *token_fault_text(enum token_fault fault);

@@ -11,7 +11,7 @@
  * Keys and trimmed values, as terminated texts in the arena. Returns NULL, or a constant text with the error.
  * After a wrong escape, *out is set too.
  */
-const char *properties_parse(struct arena *a, struct str text, struct setting_list *out) MUST_USE;
+MUST_USE const char *properties_parse(struct arena *a, struct str text, struct setting_list *out);
 
 /* Appends to items, which has room for it, or replaces the key's earlier value. */
 void properties_put(struct backend_setting *items, int32_t *count, struct str key, struct str value);

@@ -23,7 +23,7 @@
 #define ENTRY_BYTES  (SIZE_BYTES + 1) /* without the path */
 #define SUM_BYTES    8
 
-_Static_assert(PARTITION_PATH_BYTES <= UINT8_MAX, "the length of a path has one byte");
+static_assert(PARTITION_PATH_BYTES <= UINT8_MAX, "the length of a path has one byte");
 
 static const uint8_t header[HEADER_BYTES] = {'I', 'G', 'K', 'L', 1};
 

@@ -13,22 +13,22 @@
 #define BACKUP_PROBLEM_BYTES 96
 
 /* List a folder, but not its epoch file. The caller frees *out also after an error. Statuses as file_status. */
-enum status backup_list_make(int dir_fd, struct file_image *out) MUST_USE;
+MUST_USE enum status backup_list_make(int dir_fd, struct file_image *out);
 
 /* Store a list of the files that have no check of their own and cannot be rebuilt. As file_status. */
-enum status backup_list_save(int dir_fd) MUST_USE;
+MUST_USE enum status backup_list_save(int dir_fd);
 
 /* Let the stored list, which must be whole, have this file with any size. As file_status. */
-enum status backup_list_allow(int dir_fd, const char *path) MUST_USE;
+MUST_USE enum status backup_list_allow(int dir_fd, const char *path);
 
 /* Gets one file of a list. The path is borrowed for the call. Another status than ST_OK ends the list. */
 typedef enum status backup_file_fn(void *user, const char *path, int64_t size_bytes);
 
 /* ST_CORRUPT: the list is damaged. Otherwise the status of fn. */
-enum status backup_list_read(const struct file_image *list, backup_file_fn *fn, void *user) MUST_USE;
+MUST_USE enum status backup_list_read(const struct file_image *list, backup_file_fn *fn, void *user);
 
 /* Call fn for each segment that a directory has now. Returns its status, or as file_status. */
-enum status backup_list_each_segment(int dir_fd, backup_file_fn *fn, void *user) MUST_USE;
+MUST_USE enum status backup_list_each_segment(int dir_fd, backup_file_fn *fn, void *user);
 
 enum listed_fault { LISTED_OK, LISTED_MISSING, LISTED_SHORT, LISTED_DAMAGED, LISTED_EXTRA };
 
@@ -50,8 +50,8 @@ struct backup_list {
 };
 
 /* Read and compare the list, if it still holds. Release *out also after an error. Statuses as file_status. */
-enum status backup_list_check(int dir_fd, const struct catalog_snapshot *catalog,
-                              struct backup_list *out) MUST_USE;
+MUST_USE enum status backup_list_check(int dir_fd, const struct catalog_snapshot *catalog,
+                                       struct backup_list *out);
 void backup_list_release(struct backup_list *list);
 
 /* The file after `last` (NULL: the first one) whose path begins with the prefix. NULL: no more. */

@@ -25,10 +25,10 @@ struct batch_header {
 void batch_header_write(uint8_t out[BATCH_HEADER_BYTES], const struct store_batch *b, uint32_t synced_to);
 
 /* False: not a header, damaged, or of another version. */
-bool batch_header_read(const uint8_t in[BATCH_HEADER_BYTES], struct batch_header *out) MUST_USE;
+MUST_USE bool batch_header_read(const uint8_t in[BATCH_HEADER_BYTES], struct batch_header *out);
 
 /* Whether the payload has the right checksum. */
-bool batch_payload_is_good(const struct batch_header *h, const uint8_t *payload) MUST_USE;
+MUST_USE bool batch_payload_is_good(const struct batch_header *h, const uint8_t *payload);
 
 static inline int64_t batch_stored_bytes(const struct batch_header *h) {
     return BATCH_HEADER_BYTES + (int64_t)h->payload_bytes;

@@ -18,14 +18,14 @@ struct clean_marks {
 };
 
 /* Take a name of the partition's folder. Names of other files are ignored. ST_NO_MEMORY. */
-enum status clean_marks_add_name(struct clean_marks *m, const char *name) MUST_USE;
+MUST_USE enum status clean_marks_add_name(struct clean_marks *m, const char *name);
 
 /* Delete the marks after an offset. A log that was cut by hand gets new records there. Blocks. */
 void clean_marks_cut(struct clean_marks *m, int dir_fd, const char *folder, int64_t end);
 
 /* Store a mark after all others durably, and delete needless ones. Blocks. Statuses as file_status. */
-enum status clean_marks_save(struct clean_marks *m, int dir_fd, const char *folder, int64_t offset,
-                             struct store_aging aging) MUST_USE;
+MUST_USE enum status clean_marks_save(struct clean_marks *m, int dir_fd, const char *folder, int64_t offset,
+                                      struct store_aging aging);
 
 /* The greatest offset that was marked at or before this time. 0: no such mark. */
 int64_t clean_marks_end(const struct clean_marks *m, int64_t wall_ms);

@@ -85,7 +85,7 @@ enum status epochs_save(struct epochs *e, int dir_fd, const char *folder) {
     e->is_unsaved = false;
 
     /* An outdated file that stays does no harm: epochs_settle drops its start again. */
-    (void)!file_each_name(dir_fd, folder, remove_if_outdated, e);
+    (void)file_each_name(dir_fd, folder, remove_if_outdated, e);
     return ST_OK;
 }
 

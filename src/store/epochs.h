@@ -23,13 +23,13 @@ struct epochs {
 };
 
 /* Add the start that a file name describes. Other names are ignored. ST_NO_MEMORY. */
-enum status epochs_add_name(struct epochs *e, const char *name) MUST_USE;
+MUST_USE enum status epochs_add_name(struct epochs *e, const char *name);
 
 /* After all names: begin the current epoch at the end of the log, unless it has begun. ST_NO_MEMORY. */
-enum status epochs_settle(struct epochs *e, int32_t current, int64_t end) MUST_USE;
+MUST_USE enum status epochs_settle(struct epochs *e, int32_t current, int64_t end);
 
 /* Store the current epoch's start durably, and remove outdated files. Blocks. Statuses as file_status. */
-enum status epochs_save(struct epochs *e, int dir_fd, const char *folder) MUST_USE;
+MUST_USE enum status epochs_save(struct epochs *e, int dir_fd, const char *folder);
 
 /* The epoch in which the record at this offset was appended, or will be. */
 int32_t epochs_at(const struct epochs *e, int64_t offset);

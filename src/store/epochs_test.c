@@ -64,8 +64,7 @@ TEST(a_second_power_cut_can_end_an_epoch_earlier_than_the_first) {
     }
 }
 
-static enum status add_name(void *epochs, int folder_fd, const char *name) {
-    (void)folder_fd;
+static enum status add_name(void *epochs, int, const char *name) {
     return epochs_add_name(epochs, name);
 }
 

@@ -37,7 +37,7 @@ struct index_marks {
 };
 
 /* Make room for `count` more entries. ST_NO_MEMORY. */
-enum status index_reserve(struct index *x, int32_t count) MUST_USE;
+MUST_USE enum status index_reserve(struct index *x, int32_t count);
 void index_add(struct index *x, const struct index_entry *e); /* after index_reserve */
 void index_release(struct index *x);
 
@@ -59,13 +59,13 @@ struct index_point index_point_before(const struct index *x, int64_t base_offset
                                       int64_t sought);
 
 /* Read the index file of the segment that begins at base_offset. index_out may be NULL. ST_NOT_FOUND; ST_CORRUPT: damaged, or of another segment; ST_IO; ST_NO_MEMORY. */
-enum status index_load(int at_fd, const char *path, int64_t base_offset, struct index *index_out,
-                       struct index_marks *marks_out) MUST_USE;
+MUST_USE enum status index_load(int at_fd, const char *path, int64_t base_offset, struct index *index_out,
+                                struct index_marks *marks_out);
 
 /* Whether an index file that fails its check is cut or has zeros, as an unfinished write or a power cut leaves it. */
 bool index_is_unfinished(int at_fd, const char *path, int64_t base_offset);
 
 /* Write the entries from number `from` on, and then the marks. from 0: create the file again. ST_NO_SPACE, ST_READ_ONLY, ST_IO. */
-enum status index_save(int at_fd, const char *path, int64_t base_offset, const struct index *x, int32_t from,
-                       const struct index_marks *marks, bool sync) MUST_USE;
+MUST_USE enum status index_save(int at_fd, const char *path, int64_t base_offset, const struct index *x,
+                                int32_t from, const struct index_marks *marks, bool sync);
 #endif

@@ -87,20 +87,20 @@ void journal_init(struct journal *j);
 void journal_release(struct journal *j);
 
 /* Read the files of earlier runs, after the topics are loaded. Statuses as file_status. */
-enum status journal_open(struct store *s) MUST_USE;
+MUST_USE enum status journal_open(struct store *s);
 
 /*
  * Make all entries needless and invalid, durably: sync their partitions, and recycle or delete the files.
  * Statuses as store_journal_checkpoint.
  */
-enum status journal_empty(struct store *s) MUST_USE;
+MUST_USE enum status journal_empty(struct store *s);
 
 /* The same at the end of the run, but no file stays. */
-enum status journal_remove(struct store *s) MUST_USE;
+MUST_USE enum status journal_remove(struct store *s);
 
 /* Write whole pages to a file. Blocks. Statuses as file_status. */
-enum status journal_file_write(const struct journal_file *file, const void *pages, int32_t bytes,
-                               int32_t position) MUST_USE;
+MUST_USE enum status journal_file_write(const struct journal_file *file, const void *pages, int32_t bytes,
+                                        int32_t position);
 
 /* With write_lock: the CURRENT file gets no more blocks. */
 void journal_close_current(struct journal *j);
@@ -110,12 +110,12 @@ void journal_close_current(struct journal *j);
  * held. `between` may be NULL; otherwise this thread calls it before each sync. Statuses as partition_sync;
  * file_last_error is that of the thread whose sync has failed.
  */
-enum status journal_sync_all(struct store *s, struct partition *const *partitions, int32_t count,
-                             void (*between)(struct store *s)) MUST_USE;
+MUST_USE enum status journal_sync_all(struct store *s, struct partition *const *partitions, int32_t count,
+                                      void (*between)(struct store *s));
 
 /* journal_index_apply for a segment of a partition that is being opened, with the files of earlier runs. */
-enum status journal_replay(const struct partition *p, int64_t segment_base, int64_t from, int fd,
-                           int64_t *end_out) MUST_USE;
+MUST_USE enum status journal_replay(const struct partition *p, int64_t segment_base, int64_t from, int fd,
+                                    int64_t *end_out);
 
 /* The first offset of the partition's first segment from this offset on that has such entries. -1: none. */
 int64_t journal_later_segment(const struct partition *p, int64_t from);

@@ -238,7 +238,7 @@ enum status journal_file_write(const struct journal_file *file, const void *page
 
 /* The zeros are written, not only allocated. Otherwise each later sync would have to write metadata too. */
 static enum status extend(struct journal_file *file, int32_t size_bytes) {
-    static _Alignas(JOURNAL_PAGE_BYTES) uint8_t zeros[ZEROS_BYTES];
+    static alignas(JOURNAL_PAGE_BYTES) uint8_t zeros[ZEROS_BYTES];
     enum status st = ST_OK;
     assert(size_bytes % ZEROS_BYTES == 0 && size_bytes <= JOURNAL_FILE_BYTES_MAX);
 
@@ -297,7 +297,7 @@ static enum status create(struct store *s, int32_t size_bytes) {
 
     atomic_store(&file->used_ms, clock_ms());
     if (st)
-        (void)!remove_file(s, file);
+        (void)remove_file(s, file);
     else
         make_ready(j, file);
     return st;
@@ -322,7 +322,7 @@ static enum status recycle(struct store *s, int i) {
 
     plan_make(s, &plan);
     if (journal_plan_doubles(&plan, i))
-        (void)!extend(file, 2 * file->size_bytes);
+        (void)extend(file, 2 * file->size_bytes);
     file->used_bytes = file->entries_count = 0;
 
     const enum status st = file_sync_folder(s->env.dir_fd, ".");

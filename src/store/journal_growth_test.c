@@ -190,10 +190,10 @@ static void fail_in_work(struct log *l) {
     begin(l);
     fill_files(l, fault.full_files_count);
     file_fail_at(fault.call, fault.nth, EIO);
-    (void)!store_journal_checkpoint(l->s);
+    (void)store_journal_checkpoint(l->s);
 
     store_journal_make_room(l->s);
-    (void)!store_journal_checkpoint(l->s);
+    (void)store_journal_checkpoint(l->s);
     note_cut(l);
 }
 

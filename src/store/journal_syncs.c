@@ -47,7 +47,7 @@ enum status journal_sync_all(struct store *s, struct partition *const *partition
     syncs_set(syncs, NULL, 0);
     const enum status st = (enum status)atomic_exchange(&syncs->status, ST_OK);
     if (st)
-        (void)!file_status(syncs->error); /* for store_cause in this thread */
+        (void)file_status(syncs->error); /* for store_cause in this thread */
     return st;
 }
 

@@ -421,8 +421,7 @@ TEST_COSTLY(a_new_partition_gets_nothing_from_the_journal_of_a_removed_one) {
 
 /* ---- backup and verify ---- */
 
-static void ignore_progress(void *user, int64_t done_bytes, int64_t total_bytes) {
-    (void)user, (void)done_bytes, (void)total_bytes;
+static void ignore_progress(void *, int64_t, int64_t) {
 }
 
 static void keep_first_text(void *first, const char *text) {
@@ -453,8 +452,7 @@ TEST(a_backup_has_the_records_that_are_only_in_the_journal) {
     check_has(copy, 9, SIZE);
 }
 
-static enum status write_zeros(int64_t offset, int32_t count, uint8_t out[STORE_GAP_BYTES]) {
-    (void)offset, (void)count;
+static enum status write_zeros(int64_t, int32_t, uint8_t out[STORE_GAP_BYTES]) {
     memset(out, 0, STORE_GAP_BYTES);
     return ST_OK;
 }

@@ -27,8 +27,8 @@ struct last_run {
 struct last_run last_run_find(int dir_fd, enum run_state state, uint64_t boot, struct last_list list);
 
 /* Write or remove members.boot, durably. Statuses as file_status. */
-enum status boot_file_write(int dir_fd, uint64_t boot) MUST_USE;
-enum status boot_file_remove(int dir_fd) MUST_USE;
+MUST_USE enum status boot_file_write(int dir_fd, uint64_t boot);
+MUST_USE enum status boot_file_remove(int dir_fd);
 
 /* Read members.boot, so that the page cache keeps it. */
 void boot_file_keep_cached(int dir_fd);

@@ -178,8 +178,7 @@ static enum status find_end(const struct segment *s, struct index_point *end_out
 }
 
 /* A marked file replaces other segments only if it is whole, and ends where a later segment begins. */
-static enum status recover_if_marker(void *partition, int folder_fd, const char *name) {
-    (void)folder_fd;
+static enum status recover_if_marker(void *partition, int, const char *name) {
     struct partition *p = partition;
     const int64_t base = file_name_offset(name, SEGMENT_MERGE);
     const int32_t first = base < 0 ? -1 : number_of(p, base);

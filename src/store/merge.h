@@ -20,14 +20,14 @@ struct merge {
  * With front_lock: replace the old segments by the synced file SEGMENT_NEW of the first one. After an error
  * they may be replaced too (segment.is_replaced). ST_AGAIN: one was removed. Others as file_status.
  */
-enum status merge_commit(struct partition *p, const struct merge *m) MUST_USE;
+MUST_USE enum status merge_commit(struct partition *p, const struct merge *m);
 
 /* While a partition is opened: take replaced segments out of its sorted list. ST_IO, ST_NO_MEMORY. */
-enum status merge_recover(struct partition *p) MUST_USE;
+MUST_USE enum status merge_recover(struct partition *p);
 
 /*
  * With front_lock, or while the partition is opened: delete the files that an interrupted merge has left, if
  * any. No segment may be removed before this succeeds. Statuses as file_status.
  */
-enum status merge_finish(struct partition *p) MUST_USE;
+MUST_USE enum status merge_finish(struct partition *p);
 #endif

@@ -41,9 +41,9 @@ struct offsets {
  * synced_bytes: so many are known to have been on stable storage.
  * ST_CORRUPT: damaged, or of a newer version; ST_IO, ST_READ_ONLY, ST_NO_MEMORY. All of them fill in reason.
  */
-enum status offsets_open(struct reserve *reserve, int64_t synced_bytes,
-                         int32_t (*partitions_of)(void *user, const struct uuid *topic), void *user,
-                         struct offsets **out, char reason[OFFSETS_REASON_BYTES]) MUST_USE;
+MUST_USE enum status offsets_open(struct reserve *reserve, int64_t synced_bytes,
+                                  int32_t (*partitions_of)(void *user, const struct uuid *topic), void *user,
+                                  struct offsets **out, char reason[OFFSETS_REASON_BYTES]);
 
 void offsets_note_synced(struct offsets *o); /* sync, and say so in the file. Errors are ignored */
 void offsets_close(struct offsets *o);       /* sync and close. Takes NULL */
@@ -58,27 +58,27 @@ void offsets_mend(struct offsets *o);
 bool offsets_sync_all(struct offsets *o);
 
 /* offsets_load.apply for a struct offset_table. ST_NO_MEMORY. */
-enum status offsets_apply_change(void *user, const struct offsets_change *change) MUST_USE;
+MUST_USE enum status offsets_apply_change(void *user, const struct offsets_change *change);
 
 /* Remove the offsets of deleted partitions, from number `first` on. If the file cannot be written, the next start does it again. */
 void offsets_partitions_gone(struct offsets *o, const struct uuid *topic, int32_t first);
 
 /* The same before partitions are added, and durably. Statuses as store_offsets_set. */
-enum status offsets_partitions_new(struct offsets *o, const struct uuid *topic, int32_t first) MUST_USE;
+MUST_USE enum status offsets_partitions_new(struct offsets *o, const struct uuid *topic, int32_t first);
 
 /* As store_offsets_set, with this share of the reserve. */
-enum status offsets_set(struct offsets *o, const struct store_offset *offsets, int32_t count,
-                        enum reserve_share share) MUST_USE;
+MUST_USE enum status offsets_set(struct offsets *o, const struct store_offset *offsets, int32_t count,
+                                 enum reserve_share share);
 
 /* ---- for offsets_rewrite.c ---- */
 
 /* Replace the file by the finished OFFSETS_FILE_NEW, durably. Takes it over. With write_lock and sync_lock. */
-enum status offsets_replace_file(struct offsets *o, struct offsets_file *with) MUST_USE;
+MUST_USE enum status offsets_replace_file(struct offsets *o, struct offsets_file *with);
 uint64_t offsets_seed(void);
 
 /* Append the table's offsets, from its cursor on. lock, if not NULL, is held for one entry at a time. */
-enum status offsets_copy_table(struct offset_table *table, pthread_rwlock_t *lock,
-                               struct offsets_file *to) MUST_USE;
+MUST_USE enum status offsets_copy_table(struct offset_table *table, pthread_rwlock_t *lock,
+                                        struct offsets_file *to);
 
 /* Whether most of the file is out of date. With write_lock. */
 bool offsets_rewrite_is_due(const struct offsets *o);

@@ -11,8 +11,7 @@
 
 #define BOXES_OPEN_MAX 16384 /* a reserve is reused after this many calls of box_try */
 
-static int32_t partitions_of(void *user, const struct uuid *topic) {
-    (void)user;
+static int32_t partitions_of(void *, const struct uuid *topic) {
     return topic->b[15] == 255 ? 0 : 1000000;
 }
 

@@ -16,7 +16,7 @@ struct box {
 
 /* In a folder; not opened yet. */
 struct box box_of(const char *dir);
-enum status box_try(struct box *b) MUST_USE; /* open; b->reason says why not */
+MUST_USE enum status box_try(struct box *b); /* open; b->reason says why not */
 struct box box_open(const char *dir);
 void box_close(struct box *b);
 void box_reopen(struct box *b);
@@ -25,7 +25,7 @@ struct box box_copy(const struct box *b, int64_t bytes);
 
 struct uuid topic_id(int number);
 struct store_offset offset_of(const char *owner, int topic, int32_t partition, int64_t offset);
-enum status box_set(struct box *b, const char *owner, int topic, int32_t partition, int64_t offset) MUST_USE;
+MUST_USE enum status box_set(struct box *b, const char *owner, int topic, int32_t partition, int64_t offset);
 void box_set_durably(struct box *b, const char *owner, int topic, int32_t partition, int64_t offset);
 int64_t box_get(struct box *b, const char *owner, int topic, int32_t partition); /* -1: none */
 /* How many; topic -1: all. */

@@ -120,8 +120,7 @@ void offsets_rewrite(struct offsets *o) {
     pthread_mutex_unlock(&o->write_lock);
 }
 
-static enum status ignore_change(void *unused, const struct offsets_change *change) {
-    (void)unused, (void)change;
+static enum status ignore_change(void *, const struct offsets_change *) {
     return ST_OK;
 }
 

@@ -67,18 +67,18 @@ struct partition {
     struct read_hint damage; /* the last that was found, if is_damaged */
     int damage_error;        /* its store_damage.error */
     /* under write_lock: */
-    struct segment *active;      /* the last of segments; NULL: there are none */
-    struct index_marks marks;    /* of the active segment, now */
-    int64_t marked_position;     /* written, according to its index file */
-    int64_t marked_synced;       /* synced, according to that file */
-    int32_t index_saved;         /* entries in the index file */
-    int64_t writeback_position;  /* the kernel has started to write up to here */
-    _Atomic bool folder_new;     /* names in the folder are not synced yet */
-    bool parents_new;            /* nor are the names of the folder and of those above it */
-    bool was_written;            /* it counts in env->written_count */
-    bool is_reserved;            /* by partition_reserve; only the one writer uses this */
-    uint32_t journal_round;      /* the last in which it has got an entry; under the journal's write_lock */
-    _Alignas(16) uint8_t user[]; /* the caller's, env->settings.user_bytes */
+    struct segment *active;     /* the last of segments; NULL: there are none */
+    struct index_marks marks;   /* of the active segment, now */
+    int64_t marked_position;    /* written, according to its index file */
+    int64_t marked_synced;      /* synced, according to that file */
+    int32_t index_saved;        /* entries in the index file */
+    int64_t writeback_position; /* the kernel has started to write up to here */
+    _Atomic bool folder_new;    /* names in the folder are not synced yet */
+    bool parents_new;           /* nor are the names of the folder and of those above it */
+    bool was_written;           /* it counts in env->written_count */
+    bool is_reserved;           /* by partition_reserve; only the one writer uses this */
+    uint32_t journal_round;     /* the last in which it has got an entry; under the journal's write_lock */
+    alignas(16) uint8_t user[]; /* the caller's, env->settings.user_bytes */
 };
 
 /* Remember damage at this position of the segment. error: as in store_damage. */
@@ -89,11 +89,11 @@ void partition_note_damage(struct partition *p, const struct segment *s, int64_t
  * Note or report that segment_use has just failed with st, for a read at this offset. Returns ST_NOT_FOUND: the
  * partition is deleted; ST_OUT_OF_RANGE: the segment is; ST_CORRUPT: the file is missing or unreadable; or st.
  */
-enum status partition_use_failed(struct partition *p, const struct segment *s, int64_t offset,
-                                 enum status st) MUST_USE;
+MUST_USE enum status partition_use_failed(struct partition *p, const struct segment *s, int64_t offset,
+                                          enum status st);
 
 /* The topic must live longer. Opens nothing. NULL: out of memory. */
-struct partition *partition_new(const struct topic *t, int32_t index) MUST_USE;
+MUST_USE struct partition *partition_new(const struct topic *t, int32_t index);
 void partition_free(struct partition *p); /* takes NULL */
 
 /*
@@ -106,7 +106,7 @@ bool partition_close(struct partition *p);
 void partition_delete(struct partition *p);
 
 /* Open it. ST_OK also if it is damaged but can be read partly. ST_NOT_FOUND: deleted; ST_IO; ST_NO_MEMORY. */
-enum status partition_ensure_open(struct partition *p) MUST_USE;
+MUST_USE enum status partition_ensure_open(struct partition *p);
 
 /*
  * With write_lock, as the next two: write the index, with the position up to which the log is good. After an
@@ -115,13 +115,13 @@ enum status partition_ensure_open(struct partition *p) MUST_USE;
 void partition_mark(struct partition *p, bool sync);
 
 /* Open the active segment until segment_done. After a failure the next call may succeed. */
-enum status partition_use_active(struct partition *p) MUST_USE;
+MUST_USE enum status partition_use_active(struct partition *p);
 
 /* With write_lock, after an I/O error: refuse appends until the next start. May write the index. */
 void partition_close_to_appends(struct partition *p);
 
 /* With write_lock: sync the active segment and new names. Statuses as partition_sync. */
-enum status partition_sync_active(struct partition *p) MUST_USE;
+MUST_USE enum status partition_sync_active(struct partition *p);
 
 /*
  * Without write_lock. The first sync of a segment blocks appends, so this call syncs the bytes before it. That
@@ -130,7 +130,7 @@ enum status partition_sync_active(struct partition *p) MUST_USE;
 void partition_sync_ahead(struct partition *p);
 
 /* With write_lock: sync and seal the active segment, and begin a new one. Statuses as partition_append. */
-enum status partition_roll(struct partition *p) MUST_USE;
+MUST_USE enum status partition_roll(struct partition *p);
 
 /* With write_lock: a first append in the future, from a clock that was ahead, counts as made now. */
 void partition_correct_age(struct partition *p, int64_t now_wall_ms);
@@ -139,13 +139,13 @@ void partition_correct_age(struct partition *p, int64_t now_wall_ms);
 bool partition_is_too_old(const struct partition *p, int64_t now_wall_ms);
 
 /* Open the partition, take front_lock (also with an error), and call merge_finish. Statuses of these calls. */
-enum status partition_lock_front(struct partition *p) MUST_USE;
+MUST_USE enum status partition_lock_front(struct partition *p);
 
 /* With front_lock, or at a stop: make the deletions of segments durable. False: that has failed. */
 bool partition_sync_removals(struct partition *p);
 
 /* Seal all records of an open partition, which end before *end_out. Statuses as partition_drop. */
-enum status partition_seal_all(struct partition *p, int64_t *end_out) MUST_USE;
+MUST_USE enum status partition_seal_all(struct partition *p, int64_t *end_out);
 
 /* With lock: how many segments begin at or before the offset. */
 int32_t partition_segments_up_to(const struct partition *p, int64_t offset);
@@ -154,22 +154,22 @@ int32_t partition_segments_up_to(const struct partition *p, int64_t offset);
 struct segment *partition_segment_at(const struct partition *p, int64_t offset);
 
 /* recover.c: read the folder and check the end of the log. Under open_lock. After an error the caller drops the segments and epochs. */
-enum status partition_recover(struct partition *p) MUST_USE;
+MUST_USE enum status partition_recover(struct partition *p);
 
 /* ---- partition_state.c ---- */
 
 /* At the end of the recovery: delete a state that is beyond the end of the log. Statuses as file_status. */
-enum status partition_state_recover(struct partition *p) MUST_USE;
+MUST_USE enum status partition_state_recover(struct partition *p);
 
 /* With write_lock: whether an append of so many bytes needs partition_state_begin. -1: a roll. */
 bool partition_state_is_needed(const struct partition *p, int64_t bytes);
 /* Then create the empty state. Statuses as file_status. */
-enum status partition_state_begin(struct partition *p) MUST_USE;
+MUST_USE enum status partition_state_begin(struct partition *p);
 
 /*
  * With front_lock and without write_lock, before batches up to this offset are removed or replaced: save the
  * state, unless the saved one covers them. may_skip: also if the log cannot be read. Statuses as
  * partition_state_save, without ST_NO_SPACE.
  */
-enum status partition_state_cover(struct partition *p, int64_t offset, bool may_skip) MUST_USE;
+MUST_USE enum status partition_state_cover(struct partition *p, int64_t offset, bool may_skip);
 #endif

@@ -30,11 +30,11 @@ struct store_aging {
 };
 
 /* Reads no file of an open partition, unless the last pass ended within a segment. */
-enum status partition_cleaning(struct partition *p, struct store_aging aging,
-                               struct store_cleaning *out) MUST_USE;
+MUST_USE enum status partition_cleaning(struct partition *p, struct store_aging aging,
+                                        struct store_cleaning *out);
 
 /* Sync and seal the active segment, unless it is empty. */
-enum status partition_seal(struct partition *p) MUST_USE;
+MUST_USE enum status partition_seal(struct partition *p);
 
 /* The offset after the batch. */
 static inline int64_t store_batch_end(const struct store_batch *b) {
@@ -53,8 +53,8 @@ struct sealed_batch {
  * make a cleaner drop earlier records, because a power cut can take later ones. Segments that retention
  * removes in the meantime may be left out. Any status of fn but ST_OK ends the call and is returned.
  */
-enum status partition_scan(struct partition *p, int64_t from,
-                           enum status (*fn)(void *user, const struct sealed_batch *b), void *user) MUST_USE;
+MUST_USE enum status partition_scan(struct partition *p, int64_t from,
+                                    enum status (*fn)(void *user, const struct sealed_batch *b), void *user);
 
 struct rewrite;
 
@@ -81,18 +81,18 @@ struct store_rewrite {
  * damage is never replaced. A new file takes at most half of the free space, otherwise: ST_NO_SPACE.
  * ST_AGAIN: retention or a trim has removed a segment in the meantime.
  */
-enum status partition_rewrite(struct partition *p, struct store_rewrite *job) MUST_USE;
+MUST_USE enum status partition_rewrite(struct partition *p, struct store_rewrite *job);
 
 /*
  * Copy a batch to the new file: the callback's own, or what is left of it, in one or more parts. Of its
  * offsets only the end counts (base_offset + records_count), which must be after that of the previous put, and
  * not after that of the callback's batch. The store adds the gap before it. ST_TOO_BIG: a file of over 4 GiB.
  */
-enum status rewrite_put(struct rewrite *w, const struct store_batch *b) MUST_USE;
+MUST_USE enum status rewrite_put(struct rewrite *w, const struct store_batch *b);
 
 /*
  * Store durably that a pass has left no outdated record before `end`, which is at most sealed_end. An end at
  * or before clean_end changes nothing. Only few marks are kept, so aged_end may follow age_ms / 8 late.
  */
-enum status partition_mark_clean(struct partition *p, int64_t end, struct store_aging aging) MUST_USE;
+MUST_USE enum status partition_mark_clean(struct partition *p, int64_t end, struct store_aging aging);
 #endif

@@ -172,8 +172,7 @@ TEST(a_long_unchanged_beginning_is_copied_and_the_time_of_the_last_append_is_kep
     log_close(&l);
 }
 
-static enum status keep_all(void *user, const struct sealed_batch *b, struct rewrite *w) {
-    (void)user;
+static enum status keep_all(void *, const struct sealed_batch *b, struct rewrite *w) {
     return rewrite_put(w, &b->batch);
 }
 

@@ -31,7 +31,7 @@ static enum status drop_first(struct partition *p, struct segment *oldest) {
     segment_remove_files(oldest);
     p->has_unsynced_removals = true;
     segment_unref(oldest);
-    (void)!partition_state_cover(p, end, true); /* a full disk may have room for the state now */
+    (void)partition_state_cover(p, end, true); /* a full disk may have room for the state now */
     return ST_OK;
 }
 
@@ -151,7 +151,7 @@ static enum status seal_if_due(struct partition *p, const struct store_retention
     if (!atomic_load(&p->deleted) && !atomic_load(&p->closed) && p->active && p->marks.written.position > 0) {
         bool expired = false;
         partition_correct_age(p, p->env->settings.now_wall_ms());
-        (void)!has_expired(p, p->active, -1, keep, now_wall_ms, &expired);
+        (void)has_expired(p, p->active, -1, keep, now_wall_ms, &expired);
 
         struct reserve_use use = {.reserve = &p->env->reserve,
                                   .share = expired ? RESERVE_MOST : RESERVE_HALF};
@@ -341,13 +341,13 @@ enum status partition_trim(struct partition *p, int64_t offset, int64_t *start_o
 
     /* The segments before the offset make room for that file. */
     if (st == ST_NO_SPACE && !sync_new_names(p)) {
-        (void)!drop_before(p, offset == -1 ? partition_end(p) : offset, INT32_MAX, &dropped);
+        (void)drop_before(p, offset == -1 ? partition_end(p) : offset, INT32_MAX, &dropped);
         st = move_start_with_reserve(p, offset);
     }
 
     int64_t start = atomic_load(&p->start);
     if (!st) /* after an error, partition_retain deletes the segments */
-        (void)!drop_before(p, start, INT32_MAX, &dropped);
+        (void)drop_before(p, start, INT32_MAX, &dropped);
     pthread_mutex_unlock(&p->front_lock);
     if (!st)
         *start_out = start;

@@ -244,7 +244,7 @@ static enum status save(struct partition *p, bool may_skip) {
         atomic_store(&p->state_offset, state.offset);
         atomic_store(&p->is_state_lost, false);
         atomic_fetch_sub(&p->state_lag_bytes_max, covered_bytes);
-        (void)!file_each_name(p->env->dir_fd, p->folder, remove_if_outdated, p);
+        (void)file_each_name(p->env->dir_fd, p->folder, remove_if_outdated, p);
     }
     mem_free(state.bytes);
     return st;

@@ -27,10 +27,10 @@ struct store_state {
  * before the last 1 GiB if the file was lost, and before the last 32 MiB of a log that an older program
  * has written. Takes no lock that is held during user_state. ST_NOT_FOUND: deleted; ST_IO; ST_NO_MEMORY.
  */
-enum status partition_state_load(struct partition *p, struct store_state *out) MUST_USE;
+MUST_USE enum status partition_state_load(struct partition *p, struct store_state *out);
 
 /* Get the state from user_state, sync the log, and store the state durably. Statuses as partition_trim. */
-enum status partition_state_save(struct partition *p) MUST_USE;
+MUST_USE enum status partition_state_save(struct partition *p);
 
 /* The bytes of an open partition after its saved state; INT64_MAX if some are removed. Allowed on a loop. */
 int64_t partition_state_lag_bytes(struct partition *p);

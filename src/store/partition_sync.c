@@ -145,7 +145,7 @@ void partition_sync_ahead(struct partition *p) {
     if (!s)
         return;
 
-    (void)!segment_sync(s, &synced);
+    (void)segment_sync(s, &synced);
     segment_done(s);
     segment_unref(s);
 }

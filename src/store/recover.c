@@ -324,7 +324,7 @@ static enum status note_if_later_index(void *search, int folder_fd, const char *
 static int64_t later_indexed_segment(const struct partition *p, int64_t from) {
     struct index_search search = {.from = from, .start = p->noted_start, .found = -1};
     if (p->last_index_offset >= from)
-        (void)!file_each_name(p->env->dir_fd, p->folder, note_if_later_index, &search);
+        (void)file_each_name(p->env->dir_fd, p->folder, note_if_later_index, &search);
     return search.found;
 }
 
@@ -344,7 +344,7 @@ static void check_for_lost_segment(struct partition *p) {
 
     if (container_of(p->env, struct store, env)->accepts_loss) {
         p->may_have_lost = true;
-        (void)!file_each_name(p->env->dir_fd, p->folder, remove_if_later_index, &from);
+        (void)file_each_name(p->env->dir_fd, p->folder, remove_if_later_index, &from);
         return;
     }
 
@@ -382,6 +382,6 @@ enum status partition_recover(struct partition *p) {
     p->has_unsynced_removals = p->env->last_run.may_lack_end && start > 0;
 
     clean_marks_cut(&p->clean_marks, p->env->dir_fd, p->folder, p->active ? p->active->base_offset : 0);
-    (void)!merge_finish(p); /* after an error the log can be read, and partition_lock_front tries again */
+    (void)merge_finish(p); /* after an error the log can be read, and partition_lock_front tries again */
     return partition_state_recover(p);
 }

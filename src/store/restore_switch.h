@@ -20,17 +20,17 @@
 bool restore_switch_replaces(const char *name);
 
 /* ST_IN_USE: the directory's files are unusable until restore_switch_settle has run. Other errors: they may be. */
-enum status restore_switch_check(int dir_fd) MUST_USE;
+MUST_USE enum status restore_switch_check(int dir_fd);
 
 /* Create RESTORE_PARTIAL_FOLDER, for the caller to fill its RESTORE_NEW. */
-enum status restore_switch_prepare(int dir_fd) MUST_USE;
+MUST_USE enum status restore_switch_prepare(int dir_fd);
 
 /* Decide for the copy, which must be synced. Call restore_switch_settle next, also after an error. */
-enum status restore_switch_commit(int dir_fd) MUST_USE;
+MUST_USE enum status restore_switch_commit(int dir_fd);
 
 /*
  * Complete a committed restore, or remove an uncommitted one. After an error the call can be repeated.
  * *out is set after an error too. An uncommitted copy that can't be removed is no error.
  */
-enum status restore_switch_settle(int dir_fd, struct restore_outcome *out) MUST_USE;
+MUST_USE enum status restore_switch_settle(int dir_fd, struct restore_outcome *out);
 #endif

@@ -33,7 +33,7 @@ static enum status note_commit(void *store, const struct store_offset *o) {
 bool rewind_all(struct store *s) {
     const struct last_run *last = &s->env.last_run;
     for (const struct offset_owner *owner = s->offsets->table.owners; owner; owner = owner->hh.next)
-        (void)!offset_owner_each(owner, note_commit, s);
+        (void)offset_owner_each(owner, note_commit, s);
 
     /* After an error the partition stays closed, and its next use tries again. */
     bool has_moved = false;
@@ -43,7 +43,7 @@ bool rewind_all(struct store *s) {
             if (t->partitions[i]->committed_end > 0) {
                 atomic_fetch_add(&s->unrewound_count, 1);
                 if (count++ < OPENED_AT_START_MAX)
-                    (void)!partition_ensure_open(t->partitions[i]);
+                    (void)partition_ensure_open(t->partitions[i]);
                 has_moved |= atomic_load(&t->partitions[i]->rewound_count) > 0;
             }
     if (last->may_lack_end)

@@ -18,7 +18,7 @@ int64_t end_known_from(const struct store_offset *o);
 bool rewind_all(struct store *s);
 
 /* Move back the commits beyond the end of a partition that is being opened. Statuses as store_offsets_set. */
-enum status rewind_partition(struct partition *p) MUST_USE;
+MUST_USE enum status rewind_partition(struct partition *p);
 
 /* Call this once for each partition, with its open_lock: when it is open, or deleted before that. */
 void rewind_is_done(const struct partition *p);

@@ -182,7 +182,7 @@ void segment_save_index(const struct segment *s, const struct index *x, int64_t 
     struct index_marks marks = {.boot = s->env->boot, .written = end, .synced = end, .sealed = true};
     char path[PARTITION_PATH_BYTES];
     segment_path(s, SEGMENT_INDEX, path);
-    (void)!index_save(s->env->dir_fd, path, s->base_offset, x, 0, &marks, false);
+    (void)index_save(s->env->dir_fd, path, s->base_offset, x, 0, &marks, false);
 }
 
 /* Pass a damaged batch, and count its time. Without a header, that is the time of the file's last write. */

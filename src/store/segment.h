@@ -89,7 +89,7 @@ struct segment {
 };
 
 /* A closed segment with one reference. NULL: out of memory. */
-struct segment *segment_new(struct log_env *env, const char *folder, int64_t base_offset) MUST_USE;
+MUST_USE struct segment *segment_new(struct log_env *env, const char *folder, int64_t base_offset);
 struct segment *segment_ref(struct segment *s);
 void segment_unref(struct segment *s); /* takes NULL */
 
@@ -108,12 +108,12 @@ void segment_read_failed(const struct segment *s, enum status st); /* the same f
  * As index_load, for the segment's file. *is_unreadable_out: the file exists, but the disk or its permissions
  * prevent the read. That is reported, and the status is ST_CORRUPT. Other errors are file_lacks_resources.
  */
-enum status segment_load_index(const struct segment *s, struct index *index_out,
-                               struct index_marks *marks_out, bool *is_unreadable_out) MUST_USE;
+MUST_USE enum status segment_load_index(const struct segment *s, struct index *index_out,
+                                        struct index_marks *marks_out, bool *is_unreadable_out);
 void segment_remove_index(const struct segment *s);
 
 /* Open the log file for appends, or only for reading if the data folder is read-only. ST_NOT_FOUND, ST_IO, ST_NO_MEMORY. */
-enum status segment_open_log(const struct segment *s, int *fd_out, bool *read_only_out) MUST_USE;
+MUST_USE enum status segment_open_log(const struct segment *s, int *fd_out, bool *read_only_out);
 
 /* Make it the active segment. It takes over the open file and the index. */
 void segment_activate(struct segment *s, int fd, struct index *index);
@@ -126,26 +126,26 @@ void segment_save_index(const struct segment *s, const struct index *x, int64_t 
  * Keep fd and index valid until segment_done. Opens a closed segment, and loads the index of a sealed one, or builds it from the log.
  * wait: whether the call may block. ST_AGAIN: it would; ST_NOT_FOUND: no such file; ST_IO; ST_NO_MEMORY
  */
-enum status segment_use(struct segment *s, bool wait) MUST_USE;
+MUST_USE enum status segment_use(struct segment *s, bool wait);
 void segment_done(struct segment *s);
 
 /*
  * Sync the active segment, which is in use. synced: the point up to which that was done before. Blocks.
  * After an error (file_status) the call can be repeated, unless it has set sync_has_failed.
  */
-enum status segment_sync(struct segment *s, const struct index_point *synced) MUST_USE;
+MUST_USE enum status segment_sync(struct segment *s, const struct index_point *synced);
 
 /* The greatest timestamp. Blocks if it is not known yet. Errors as segment_use. */
-enum status segment_max_timestamp(struct segment *s, int64_t *out) MUST_USE;
+MUST_USE enum status segment_max_timestamp(struct segment *s, int64_t *out);
 
 /* When the log file was last written, by the wall clock. Blocks. ST_NOT_FOUND, ST_IO. */
-enum status segment_written_ms(const struct segment *s, int64_t *out) MUST_USE;
+MUST_USE enum status segment_written_ms(const struct segment *s, int64_t *out);
 
 /*
  * The greatest timestamp for retention. If no batch has one (or only Kafka's -1), or the file cannot be read:
  * segment_written_ms.
  */
-enum status segment_age_timestamp(struct segment *s, int64_t *out) MUST_USE;
+MUST_USE enum status segment_age_timestamp(struct segment *s, int64_t *out);
 
 /* Remove both files. Readers can go on reading an open segment. */
 void segment_remove_files(const struct segment *s);

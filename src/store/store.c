@@ -88,7 +88,7 @@ static enum status lock_folder(struct store *s, struct store_error *error) {
 
     /* The process id only improves the message above, so a full disk is no reason to fail. */
     int len = snprintf(pid, sizeof pid, "%lld\n", (long long)getpid());
-    (void)!file_cut(s->lock_fd, file_write_flat(s->lock_fd, pid, (size_t)len, 0) ? 0 : len);
+    (void)file_cut(s->lock_fd, file_write_flat(s->lock_fd, pid, (size_t)len, 0) ? 0 : len);
     return ST_OK;
 }
 
@@ -122,7 +122,7 @@ static enum status begin_run(struct store *s) {
     if (!st && rewind_all(s))
         st = store_members_drop(s);
     if (st)
-        (void)!end_run(s, RUN_CRASHED);
+        (void)end_run(s, RUN_CRASHED);
     return st;
 }
 
@@ -209,7 +209,7 @@ static enum status remove_leftovers(struct store *s) {
         topic_unref(t);
     }
     /* An error here does no harm: the next start finds no files. */
-    (void)!catalog_leftovers_done(s->catalog, rows, done);
+    (void)catalog_leftovers_done(s->catalog, rows, done);
     mem_free(rows);
     return ST_OK;
 }
@@ -342,7 +342,7 @@ static void list_files(struct store *s) {
             is_durable = has_durable_files(s, t->partitions[i]);
 
     if (is_durable)
-        (void)!backup_list_save(s->env.dir_fd);
+        (void)backup_list_save(s->env.dir_fd);
 }
 
 void store_close(struct store *s) {
@@ -355,14 +355,14 @@ void store_close(struct store *s) {
             is_synced &= partition_close(t->partitions[i]);
     }
 
-    (void)!store_catalog_copy(s);
+    (void)store_catalog_copy(s);
     if (s->run.state == RUN_RUNNING)
         offsets_mend(s->offsets);
     if (is_synced && s->run.state == RUN_RUNNING)
         list_files(s);
 
     /* After an error the next start counts as one after a crash, and needs catalog.db-wal. */
-    (void)!end_run(s, is_synced ? RUN_STOPPED : RUN_CRASHED);
+    (void)end_run(s, is_synced ? RUN_STOPPED : RUN_CRASHED);
     if (s->run.state == RUN_RUNNING)
         catalog_keep_wal(s->catalog);
     store_free(s);

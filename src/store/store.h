@@ -71,8 +71,8 @@ struct store_error {
  * ST_IN_USE: by another process; ST_INVALID: not a folder; ST_CORRUPT: the catalog or the journal is damaged, or of a newer version; ST_READ_ONLY; ST_NO_SPACE; ST_IO;
  * ST_NO_MEMORY. All of them fill in error.
  */
-enum status store_open(const struct store_settings *settings, struct store **out,
-                       struct store_error *error) MUST_USE;
+MUST_USE enum status store_open(const struct store_settings *settings, struct store **out,
+                                struct store_error *error);
 
 /* Sync and close everything. Topics must have been released, and no call may be running. Takes NULL. */
 void store_close(struct store *s);
@@ -87,7 +87,7 @@ bool store_catalog_failed(struct store *s);
  * Bring the catalog's second copy up to date. Call this about once a minute, in one thread at a time.
  * ST_CORRUPT: the catalog is; ST_NO_SPACE; ST_IO; ST_NO_MEMORY. After an error the old copy stays.
  */
-enum status store_catalog_copy(struct store *s) MUST_USE;
+MUST_USE enum status store_catalog_copy(struct store *s);
 
 /*
  * Whether STORE_PAUSE_FILE exists. store_is_paused returns the result of the last store_check_pause, or of the
@@ -124,8 +124,8 @@ int64_t store_retired_bytes(const struct store *s);
 int64_t store_failed_reads(const struct store *s);
 
 /* Single values in the catalog, for example the cluster id. *out: owned by the caller (mem_free); NULL: not set. Statuses as store_topic_create. */
-enum status store_value_get(struct store *s, const char *key, char **out) MUST_USE;
-enum status store_value_set(struct store *s, const char *key, const char *value) MUST_USE;
+MUST_USE enum status store_value_get(struct store *s, const char *key, char **out);
+MUST_USE enum status store_value_set(struct store *s, const char *key, const char *value);
 
 /* ---- streams ---- */
 
@@ -139,20 +139,20 @@ struct stream_info {
 #define STORE_STREAMS_MAX 100000
 
 /* Names have 1 to 255 bytes, none of them zero: ST_BAD_NAME. Others as store_topic_create. */
-enum status store_stream_ensure(struct store *s, struct str name) MUST_USE; /* create it if it is missing */
+MUST_USE enum status store_stream_ensure(struct store *s, struct str name); /* create it if it is missing */
 /* ST_EXISTS; ST_POLICY: there are STORE_STREAMS_MAX. out may be NULL. */
-enum status store_stream_create(struct store *s, struct str name, struct stream_info *out) MUST_USE;
+MUST_USE enum status store_stream_create(struct store *s, struct str name, struct stream_info *out);
 /* ST_NOT_FOUND; ST_EXISTS: another stream has the name. */
-enum status store_stream_rename(struct store *s, uint32_t id, struct str name) MUST_USE;
+MUST_USE enum status store_stream_rename(struct store *s, uint32_t id, struct str name);
 /* ST_NOT_FOUND; ST_IN_USE: the stream has topics. */
-enum status store_stream_delete(struct store *s, uint32_t id) MUST_USE;
+MUST_USE enum status store_stream_delete(struct store *s, uint32_t id);
 
 /* False: there is none. Allowed on a loop. */
 bool store_stream_by_name(struct store *s, struct str name, struct stream_info *out);
 bool store_stream_by_id(struct store *s, uint32_t id, struct stream_info *out);
 
 /* All streams in the order of their ids. *out: owned by the caller (mem_free). ST_NO_MEMORY. */
-enum status store_streams(struct store *s, struct stream_info **out, int32_t *count_out) MUST_USE;
+MUST_USE enum status store_streams(struct store *s, struct stream_info **out, int32_t *count_out);
 
 /* ---- topics ---- */
 
@@ -182,26 +182,26 @@ struct store_topic_new {
     int32_t settings_count;
     struct uuid cluster; /* a part of the topic's id, which is a hash */
 };
-enum status store_topic_create(struct store *s, const struct store_topic_new *topic,
-                               struct topic **out) MUST_USE;
+MUST_USE enum status store_topic_create(struct store *s, const struct store_topic_new *topic,
+                                        struct topic **out);
 
 /* Delete the topic and its files. Threads that hold it get ST_NOT_FOUND from now on. ST_NOT_FOUND. Others as store_topic_create. */
-enum status store_topic_delete(struct store *s, struct topic *t) MUST_USE;
+MUST_USE enum status store_topic_delete(struct store *s, struct topic *t);
 
 /* ST_NOT_FOUND; ST_EXISTS; ST_BAD_NAME; ST_POLICY: renamed 10,000 times since the start, or STORE_PARTS_MAX. Others as store_topic_create. */
-enum status store_topic_rename(struct store *s, struct topic *t, struct str name) MUST_USE;
+MUST_USE enum status store_topic_rename(struct store *s, struct topic *t, struct str name);
 
 /*
  * Add partitions. ST_INVALID: the topic has as many already; ST_NOT_FOUND; ST_POLICY: STORE_PARTS_MAX, or over
  * 10,000 were removed since the start, whose memory is freed with the topic. Others as store_topic_create.
  */
-enum status store_topic_grow(struct store *s, struct topic *t, int32_t partitions_count) MUST_USE;
+MUST_USE enum status store_topic_grow(struct store *s, struct topic *t, int32_t partitions_count);
 
 /*
  * Remove partitions from the end, with their records and committed offsets. Their readers and writers get ST_NOT_FOUND.
  * ST_INVALID: the topic does not have more; ST_NOT_FOUND. Others as store_topic_create.
  */
-enum status store_topic_shrink(struct store *s, struct topic *t, int32_t partitions_count) MUST_USE;
+MUST_USE enum status store_topic_shrink(struct store *s, struct topic *t, int32_t partitions_count);
 
 /* Find and hold a topic. NULL: there is none. Allowed on a loop. */
 struct topic *store_topic_find(struct store *s, struct str stream, struct str name);
@@ -210,10 +210,10 @@ struct topic *store_topic_by_id(struct store *s, const struct uuid *id);
 struct topic *store_topic_by_number(struct store *s, uint32_t stream_id, uint32_t topic_id);
 
 /* All topics of a stream by name, or by id (stream_id UINT32_MAX: of all streams). *out: owned by the caller (mem_free), each topic held. ST_NO_MEMORY. */
-enum status store_topics(struct store *s, struct str stream, struct topic ***out,
-                         int32_t *count_out) MUST_USE;
-enum status store_topics_in(struct store *s, uint32_t stream_id, struct topic ***out,
-                            int32_t *count_out) MUST_USE;
+MUST_USE enum status store_topics(struct store *s, struct str stream, struct topic ***out,
+                                  int32_t *count_out);
+MUST_USE enum status store_topics_in(struct store *s, uint32_t stream_id, struct topic ***out,
+                                     int32_t *count_out);
 
 /* The following are allowed on a loop. */
 struct topic *topic_ref(struct topic *t);
@@ -250,17 +250,17 @@ struct store_topic_settings {
     uint64_t version; /* topic_settings_version */
 };
 /* Copy them to the arena, with room for `more` items behind them. ST_NO_MEMORY. */
-enum status topic_settings_copy(const struct topic *t, struct arena *a, int32_t more,
-                                struct store_topic_settings *out) MUST_USE;
+MUST_USE enum status topic_settings_copy(const struct topic *t, struct arena *a, int32_t more,
+                                         struct store_topic_settings *out);
 uint64_t topic_settings_version(const struct topic *t); /* at least 1; grows with each change */
 /* Replace all settings. ST_AGAIN: their version has changed. ST_NOT_FOUND. Others as store_topic_create. Blocks. */
-enum status store_topic_set(struct store *s, struct topic *t,
-                            const struct store_topic_settings *settings) MUST_USE;
+MUST_USE enum status store_topic_set(struct store *s, struct topic *t,
+                                     const struct store_topic_settings *settings);
 
 /* Settings that belong to no topic. As the calls for a topic, but without a version. Both block. */
-enum status store_defaults_get(struct store *s, struct arena *a, int32_t more,
-                               struct store_topic_settings *out) MUST_USE;
-enum status store_defaults_set(struct store *s, const struct store_topic_settings *settings) MUST_USE;
+MUST_USE enum status store_defaults_get(struct store *s, struct arena *a, int32_t more,
+                                        struct store_topic_settings *out);
+MUST_USE enum status store_defaults_set(struct store *s, const struct store_topic_settings *settings);
 /* Replace segment_bytes and segment_ms of store_settings, also for existing topics. Blocks. */
 void store_segment_defaults(struct store *s, int64_t segment_bytes, int64_t segment_ms);
 
@@ -303,7 +303,7 @@ bool store_change(struct store *s, uint64_t number, struct store_change *out);
  * do this as well. cut_bytes_out may be NULL.
  * ST_CORRUPT: damaged; batches before the damage can be read, and nothing is appended; ST_NOT_FOUND: deleted; ST_IO; ST_NO_MEMORY.
  */
-enum status partition_open(struct partition *p, int64_t *cut_bytes_out) MUST_USE;
+MUST_USE enum status partition_open(struct partition *p, int64_t *cut_bytes_out);
 
 /* The following are allowed on a loop. */
 
@@ -350,7 +350,7 @@ bool partition_damage(struct partition *p, struct store_damage *out);
 /* Blocking calls again. */
 
 /* Whether the permissions of files and folders allow appends now. Statuses as partition_append. */
-enum status partition_check_writable(struct partition *p) MUST_USE;
+MUST_USE enum status partition_check_writable(struct partition *p);
 
 struct store_batch {
     struct bytes payload;
@@ -366,7 +366,7 @@ struct store_batch {
  * ST_NO_SPACE, ST_READ_ONLY, ST_IO: nothing was appended; ST_CORRUPT: closed to appends because of damage or a failed sync; ST_NOT_FOUND: deleted;
  * ST_INVALID: an impossible base_offset or count; ST_TOO_BIG: more than 4 GiB in one call.
  */
-enum status partition_append(struct partition *p, const struct store_batch *batches, int32_t count) MUST_USE;
+MUST_USE enum status partition_append(struct partition *p, const struct store_batch *batches, int32_t count);
 
 /*
  * Make the next partition_append of the one writer a single write to the page cache, so that a loop may call
@@ -374,7 +374,7 @@ enum status partition_append(struct partition *p, const struct store_batch *batc
  * must call partition_unreserve soon. Allowed on a loop. Undoing a failed write may block.
  * False: the append would wait for a lock or a sync, or open a file.
  */
-bool partition_reserve(struct partition *p, int32_t count, int64_t payload_bytes) MUST_USE;
+MUST_USE bool partition_reserve(struct partition *p, int32_t count, int64_t payload_bytes);
 void partition_unreserve(struct partition *p);
 
 /*
@@ -383,7 +383,7 @@ void partition_unreserve(struct partition *p);
  * ST_IO: the content of the disk is unknown, so the partition is closed to appends until the next start
  * (fsyncgate), which partition_write_failed shows. After any other failure (file_status) it can be repeated.
  */
-enum status partition_sync(struct partition *p) MUST_USE;
+MUST_USE enum status partition_sync(struct partition *p);
 
 /*
  * Let the kernel start to write the appended bytes of an open partition, so that a later sync is short. Appends
@@ -425,20 +425,20 @@ struct store_read {
  * out        set on ST_OK only; store_read_release
  * ST_OUT_OF_RANGE; ST_CORRUPT: the batch at offset is damaged, unreadable, or in a missing file; ST_NOT_FOUND: deleted; ST_IO; ST_NO_MEMORY
  */
-enum status partition_read(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
-                           struct store_read *out) MUST_USE;
+MUST_USE enum status partition_read(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
+                                    struct store_read *out);
 void store_read_release(struct store_read *r);
 
 /* The same, but bytes_max also limits the first batch. ST_OVER_BUDGET: its header shows that it is larger. */
-enum status partition_read_within(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
-                                  struct store_read *out) MUST_USE;
+MUST_USE enum status partition_read_within(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
+                                           struct store_read *out);
 
 /*
  * As partition_read, but also for batches before the start that have not been removed yet: from partition_stored_start
  * up to the end. Blocks. After ST_CORRUPT, out->next_offset is where the damage ends, or 0 if that is unknown.
  */
-enum status partition_read_stored(struct partition *p, int64_t offset, int64_t bytes_max,
-                                  struct store_read *out) MUST_USE;
+MUST_USE enum status partition_read_stored(struct partition *p, int64_t offset, int64_t bytes_max,
+                                           struct store_read *out);
 int64_t partition_stored_start(struct partition *p); /* 0 until it is open */
 
 /* Bytes of batches from offset to the end, as far as the index knows: at least what one more read would return. Allowed on a loop. */
@@ -461,8 +461,8 @@ uint32_t partition_merges_count(const struct partition *p);
  * Find the first batch that ends after `from` and after the start, and whose greatest timestamp is at least timestamp_ms. INT64_MAX: the first one with the
  * greatest timestamp of all. That timestamp may belong to a record before `from`. The batch is read as one run. ST_NOT_FOUND. Others as partition_read.
  */
-enum status partition_find_time(struct partition *p, int64_t from, int64_t timestamp_ms,
-                                int64_t *base_offset_out, struct store_read *out) MUST_USE;
+MUST_USE enum status partition_find_time(struct partition *p, int64_t from, int64_t timestamp_ms,
+                                         int64_t *base_offset_out, struct store_read *out);
 
 struct store_search {
     int64_t from, to;     /* the batch ends after `from`, and begins before `to` */
@@ -473,8 +473,8 @@ struct store_search {
  * As partition_find_time, with more conditions. A search for a format reads the headers that neither this run nor
  * the index knows, once. ST_AGAIN: it has read 64 MiB, and the next call continues.
  */
-enum status partition_search(struct partition *p, const struct store_search *wanted, int64_t *base_offset_out,
-                             struct store_read *out) MUST_USE;
+MUST_USE enum status partition_search(struct partition *p, const struct store_search *wanted,
+                                      int64_t *base_offset_out, struct store_read *out);
 
 /*
  * An offset before which all batches of an open partition were written before wall_ms, according to the times of
@@ -494,8 +494,8 @@ struct store_retention {
     enum status (*appended_ms)(struct partition *p, int64_t offset, int64_t *out);
 };
 /* Delete expired segments. Also seals an active segment that is too old, or whose records have all expired. */
-enum status partition_retain(struct partition *p, const struct store_retention *keep, int64_t now_wall_ms,
-                             int32_t *segments_out) MUST_USE;
+MUST_USE enum status partition_retain(struct partition *p, const struct store_retention *keep,
+                                      int64_t now_wall_ms, int32_t *segments_out);
 
 /* The first segments of a log, which have timestamps in the future. */
 struct store_blocker {
@@ -514,11 +514,11 @@ bool partition_retention_is_blocked(struct partition *p, int64_t expired_wall_ms
  * ST_OK: also after a crash. ST_IO: some segments may be left, or a sync failed (as partition_sync); ST_CORRUPT, ST_READ_ONLY, with count -1: closed to
  * appends, nothing was deleted; ST_NOT_FOUND: deleted; ST_NO_SPACE, ST_NO_MEMORY: nothing was deleted.
  */
-enum status partition_drop(struct partition *p, int32_t count, int32_t *segments_out) MUST_USE;
+MUST_USE enum status partition_drop(struct partition *p, int32_t count, int32_t *segments_out);
 
 /* The same for a count of at least 0, but only segments whose records are all before the offset. */
-enum status partition_drop_before(struct partition *p, int64_t offset, int32_t count,
-                                  int32_t *segments_out) MUST_USE;
+MUST_USE enum status partition_drop_before(struct partition *p, int64_t offset, int32_t count,
+                                           int32_t *segments_out);
 
 /*
  * Move the start of the log to an offset, also within a segment or a batch; -1: to the end (Kafka's DeleteRecords, KIP-107). Records before it cannot be read
@@ -527,5 +527,5 @@ enum status partition_drop_before(struct partition *p, int64_t offset, int32_t c
  * ST_OK: also after a crash. ST_OUT_OF_RANGE: after the end, or below -1; ST_CORRUPT, ST_READ_ONLY: closed to appends; ST_NOT_FOUND: deleted;
  * ST_NO_SPACE, ST_IO, ST_NO_MEMORY: not moved that far, but it may be after the next start.
  */
-enum status partition_trim(struct partition *p, int64_t offset, int64_t *start_out) MUST_USE;
+MUST_USE enum status partition_trim(struct partition *p, int64_t offset, int64_t *start_out);
 #endif

@@ -17,9 +17,9 @@ struct acl {
 typedef enum status acl_fn(void *arg, const struct acl *acl);
 
 /* Calls fn for each row, and returns its status. fn must not call the store. */
-enum status store_each_acl(struct store *s, acl_fn *fn, void *arg) MUST_USE;
+MUST_USE enum status store_each_acl(struct store *s, acl_fn *fn, void *arg);
 
 /* Each call is one transaction, on stable storage at the return. Existing or missing rows are no error. */
-enum status store_acls_add(struct store *s, const struct acl *acls, size_t count) MUST_USE;
-enum status store_acls_remove(struct store *s, const struct acl *acls, size_t count) MUST_USE;
+MUST_USE enum status store_acls_add(struct store *s, const struct acl *acls, size_t count);
+MUST_USE enum status store_acls_remove(struct store *s, const struct acl *acls, size_t count);
 #endif

@@ -16,8 +16,8 @@ bool store_image_is_marked(const char *data_dir);
  * Creates the marker durably, and a missing directory. Call it before the log is created, so that a crash cannot
  * leave the log without it. The statuses are those of file_status.
  */
-enum status store_image_mark(const char *data_dir) MUST_USE;
+MUST_USE enum status store_image_mark(const char *data_dir);
 
 /* Removes the marker durably, unless another process has the store open. The same statuses. */
-enum status store_image_unmark(const char *data_dir) MUST_USE;
+MUST_USE enum status store_image_unmark(const char *data_dir);
 #endif

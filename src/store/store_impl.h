@@ -49,14 +49,14 @@ struct store {
  * store_members.c, during the start. store_members_open decides by env.last_run whether the stored members are
  * valid. store_members_drop makes them invalid, durably.
  */
-enum status store_members_open(struct store *s) MUST_USE;
-enum status store_members_drop(struct store *s) MUST_USE;
+MUST_USE enum status store_members_open(struct store *s);
+MUST_USE enum status store_members_drop(struct store *s);
 
 /* store_catalog.c, with the folder locked: check and open the catalog. Statuses as store_open. */
-enum status store_catalog_open(struct store *s, struct store_error *error) MUST_USE;
+MUST_USE enum status store_catalog_open(struct store *s, struct store_error *error);
 
 /* Call this while the catalog is not open yet, or before it is closed, which removes catalog.db-wal. */
-enum status end_run(struct store *s, enum run_state state) MUST_USE;
+MUST_USE enum status end_run(struct store *s, enum run_state state);
 
 /* Lock the catalog for one call. */
 static inline struct catalog *store_lock(struct store *s) {
@@ -87,19 +87,19 @@ void change_list_release(struct change_list *list);
 bool store_name_is_possible(struct str name);
 
 /* A topic with its partitions that is not in the registry yet. ST_NO_MEMORY. */
-enum status store_topic_make(struct store *s, const struct catalog_topic *row, struct topic **out) MUST_USE;
+MUST_USE enum status store_topic_make(struct store *s, const struct catalog_topic *row, struct topic **out);
 
 /* Remove the folders of a topic's partitions from <= i < to, or the topic's folder (from -1), durably. any_out: whether there was one. */
-enum status store_files_remove(struct store *s, struct topic_number number, int32_t from, int32_t to,
-                               bool *any_out) MUST_USE;
+MUST_USE enum status store_files_remove(struct store *s, struct topic_number number, int32_t from, int32_t to,
+                                        bool *any_out);
 
 /* Write the text of an error, and return st. */
-enum status store_refuse(struct store_error *error, enum status st, const char *format, ...)
-    __attribute__((format(printf, 3, 4))) MUST_USE;
+MUST_USE enum status store_refuse(struct store_error *error, enum status st, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 
 /* As store_refuse, with the text "FOLDER: doing: cause". */
-enum status refuse_folder(struct store *s, struct store_error *error, enum status st,
-                          const char *doing) MUST_USE;
+MUST_USE enum status refuse_folder(struct store *s, struct store_error *error, enum status st,
+                                   const char *doing);
 
 /* Identifies the boot of the machine; never 0. */
 uint64_t store_boot_hash(void);

@@ -24,10 +24,10 @@ void store_journal_begin(struct store *s);
  * Add all that was appended to the partition before this call. Its topic must be held until the commit.
  * ST_AGAIN: the block is full, and the next one has room. Other errors: the journal refuses the partition.
  */
-enum status store_journal_add(struct store *s, struct partition *p) MUST_USE;
+MUST_USE enum status store_journal_add(struct store *s, struct partition *p);
 
 /* Bring the block to stable storage. After an error (file_status), none of its partitions is durable. */
-enum status store_journal_commit(struct store *s) MUST_USE;
+MUST_USE enum status store_journal_commit(struct store *s);
 
 /* Whether store_journal_checkpoint may have work. After an error, it has none for a while. Allowed on a loop. */
 bool store_journal_is_due(struct store *s);
@@ -38,7 +38,7 @@ bool store_journal_is_due(struct store *s);
  * Runs beside the other calls.
  * After an error (file_status, partition_open, partition_sync) the files stay, and no record is lost.
  */
-enum status store_journal_checkpoint(struct store *s) MUST_USE;
+MUST_USE enum status store_journal_checkpoint(struct store *s);
 
 /* Whether a running checkpoint has many partitions left. Allowed on a loop. */
 bool store_journal_wants_help(struct store *s);

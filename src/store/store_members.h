@@ -21,7 +21,7 @@ struct store_members {
 typedef enum status store_members_fn(void *arg, const struct store_members *row);
 
 /* Calls fn for each row, and returns its status. fn must not call the store. */
-enum status store_each_members(struct store *s, store_members_fn *fn, void *arg) MUST_USE;
+MUST_USE enum status store_each_members(struct store *s, store_members_fn *fn, void *arg);
 
 /* Gives the nth row of a save. */
 typedef struct store_members store_members_at_fn(const void *arg, int32_t nth);
@@ -30,8 +30,8 @@ typedef struct store_members store_members_at_fn(const void *arg, int32_t nth);
  * One transaction, on stable storage at the return. After an error, the next call must have all groups that
  * have changed since the last success.
  */
-enum status store_members_save(struct store *s, store_members_at_fn *at, const void *arg,
-                               int32_t count) MUST_USE;
+MUST_USE enum status store_members_save(struct store *s, store_members_at_fn *at, const void *arg,
+                                        int32_t count);
 
 /* Whether the start has discarded rows because records may have been lost. */
 bool store_members_were_dropped(const struct store *s);

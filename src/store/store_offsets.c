@@ -543,7 +543,7 @@ enum status store_offsets_expire(struct store *s, const struct store_offset *off
 void offsets_partitions_gone(struct offsets *o, const struct uuid *topic, int32_t first) {
     struct offset_match m = {STR_NULL, topic, first, INT32_MAX};
     int64_t count;
-    (void)!offsets_remove(o, &m, true, &count);
+    (void)offsets_remove(o, &m, true, &count);
 }
 
 /* The file can still have offsets that are gone from the table, so the removal is written in any case. */

@@ -53,8 +53,7 @@ TEST(a_second_opening_of_the_folder_is_refused_and_names_folder_and_process) {
     CHECK_EQ(try_open(dir, &error), ST_OK);
 }
 
-static void do_nothing(struct log *l) {
-    (void)l;
+static void do_nothing(struct log *) {
 }
 
 TEST_COSTLY(a_killed_process_leaves_no_lock) {

@@ -150,7 +150,7 @@ static void delete_files(struct store *s, struct topic *t) {
     offsets_partitions_gone(s->offsets, &t->id, 0);
     if (store_files_remove(s, t->number, -1, 0, &any))
         return;
-    (void)!store_unlock(s, catalog_leftovers_done(store_lock(s), &row, 1));
+    (void)store_unlock(s, catalog_leftovers_done(store_lock(s), &row, 1));
 }
 
 enum status store_topic_delete(struct store *s, struct topic *t) {
@@ -280,7 +280,7 @@ static void shrink_files(struct store *s, struct topic *t, int32_t before) {
     if (store_files_remove(s, t->number, after, t->stale_end, &any))
         return;
     t->stale_end = 0;
-    (void)!store_unlock(s, catalog_partitions_done(store_lock(s), t->number));
+    (void)store_unlock(s, catalog_partitions_done(store_lock(s), t->number));
 }
 
 enum status store_topic_shrink(struct store *s, struct topic *t, int32_t partitions_count) {

@@ -36,38 +36,38 @@ struct store_group_settings {
 };
 
 /* Call fn for each row, in the order of ids. fn must not call the store. Its first status other than ST_OK is returned. ST_IO, ST_CORRUPT, ST_NO_MEMORY. */
-enum status store_each_user(struct store *s, enum status (*fn)(void *, const struct store_user *),
-                            void *user) MUST_USE;
-enum status store_each_token(struct store *s, enum status (*fn)(void *, const struct store_token *),
-                             void *user) MUST_USE;
-enum status store_each_group(struct store *s, enum status (*fn)(void *, const struct store_group *),
-                             void *user) MUST_USE;
-enum status store_each_group_settings(struct store *s,
-                                      enum status (*fn)(void *, const struct store_group_settings *),
-                                      void *user) MUST_USE;
+MUST_USE enum status store_each_user(struct store *s, enum status (*fn)(void *, const struct store_user *),
+                                     void *user);
+MUST_USE enum status store_each_token(struct store *s, enum status (*fn)(void *, const struct store_token *),
+                                      void *user);
+MUST_USE enum status store_each_group(struct store *s, enum status (*fn)(void *, const struct store_group *),
+                                      void *user);
+MUST_USE enum status store_each_group_settings(struct store *s,
+                                               enum status (*fn)(void *, const struct store_group_settings *),
+                                               void *user);
 
 /* The first user gets the id 0. ST_EXISTS: the name. */
-enum status store_user_add(struct store *s, const struct store_user *u, uint32_t *id_out) MUST_USE;
+MUST_USE enum status store_user_add(struct store *s, const struct store_user *u, uint32_t *id_out);
 /* Change all but id and created_us. ST_NOT_FOUND; ST_EXISTS: another user has the name. */
-enum status store_user_set(struct store *s, const struct store_user *u) MUST_USE;
-enum status store_user_remove(struct store *s, uint32_t id) MUST_USE; /* and the tokens. ST_NOT_FOUND */
+MUST_USE enum status store_user_set(struct store *s, const struct store_user *u);
+MUST_USE enum status store_user_remove(struct store *s, uint32_t id); /* and the tokens. ST_NOT_FOUND */
 
 /* The names that users have had before a deletion or a renaming. A name is added once, and never removed. */
-enum status store_each_former_user(struct store *s, enum status (*fn)(void *, struct str name),
-                                   void *user) MUST_USE;
-enum status store_former_user_add(struct store *s, struct str name) MUST_USE;
+MUST_USE enum status store_each_former_user(struct store *s, enum status (*fn)(void *, struct str name),
+                                            void *user);
+MUST_USE enum status store_former_user_add(struct store *s, struct str name);
 
 /* ST_EXISTS: the name, or the hash; ST_NOT_FOUND: the user. */
-enum status store_token_add(struct store *s, const struct store_token *t) MUST_USE;
+MUST_USE enum status store_token_add(struct store *s, const struct store_token *t);
 /* ST_NOT_FOUND */
-enum status store_token_remove(struct store *s, uint32_t user_id, struct str name) MUST_USE;
+MUST_USE enum status store_token_remove(struct store *s, uint32_t user_id, struct str name);
 
 /* ST_EXISTS: the name; ST_NOT_FOUND: the topic, or (remove) the group. Deleting a topic removes its groups. */
-enum status store_group_add(struct store *s, uint32_t stream_id, uint32_t topic_id, struct str name,
-                            uint32_t *group_id_out) MUST_USE;
-enum status store_group_remove(struct store *s, uint32_t stream_id, uint32_t topic_id,
-                               uint32_t group_id) MUST_USE;
+MUST_USE enum status store_group_add(struct store *s, uint32_t stream_id, uint32_t topic_id, struct str name,
+                                     uint32_t *group_id_out);
+MUST_USE enum status store_group_remove(struct store *s, uint32_t stream_id, uint32_t topic_id,
+                                        uint32_t group_id);
 
 /* Replace the group's settings. Without any, the row is removed. */
-enum status store_group_settings_set(struct store *s, const struct store_group_settings *g) MUST_USE;
+MUST_USE enum status store_group_settings_set(struct store *s, const struct store_group_settings *g);
 #endif

@@ -83,19 +83,19 @@ struct registry {
 };
 
 /* A name for a topic like info. NULL: out of memory. */
-struct topic_name *topic_name_new(const struct topic_info *info, struct str name) MUST_USE;
+MUST_USE struct topic_name *topic_name_new(const struct topic_info *info, struct str name);
 /* A topic with one reference, the caller's. info has no name yet; the name is copied. NULL: out of memory. */
-struct topic *topic_new(struct log_env *env, const struct topic_info *info, struct str name) MUST_USE;
+MUST_USE struct topic *topic_new(struct log_env *env, const struct topic_info *info, struct str name);
 /* Take over settings from settings_new, as the next version. */
 void topic_settings_replace(struct topic *t, struct store_setting *settings, int32_t count);
 /* Derive segment_limits from the settings of the topic and of the store. With the store's catalog_lock. */
 void topic_limits_update(struct topic *t);
 /* As topic_settings_copy, for any list. */
-enum status settings_copy(const struct store_setting *from, int32_t count, struct arena *a, int32_t more,
-                          struct store_topic_settings *out) MUST_USE;
+MUST_USE enum status settings_copy(const struct store_setting *from, int32_t count, struct arena *a,
+                                   int32_t more, struct store_topic_settings *out);
 /* Create more partitions. They are visible after topic_partitions_show, or freed by topic_partitions_drop. ST_NO_MEMORY. */
-enum status topic_partitions_prepare(struct topic *t, int32_t partitions_count,
-                                     struct partition ***out) MUST_USE;
+MUST_USE enum status topic_partitions_prepare(struct topic *t, int32_t partitions_count,
+                                              struct partition ***out);
 void topic_partitions_show(struct topic *t, struct partition **partitions, int32_t partitions_count);
 void topic_partitions_drop(struct topic *t, struct partition **partitions, int32_t partitions_count);
 /* Remove partitions from the end. They live as long as the topic. */
@@ -112,20 +112,20 @@ struct stream *registry_stream_by_id(struct registry *r, uint32_t id);
 uint32_t registry_streams_count(struct registry *r);
 
 /* Add a stream. It is hidden until registry_stream_show. ST_NO_MEMORY. */
-enum status registry_stream_add(struct registry *r, const struct stream_info *info, uint32_t next_topic_id,
-                                struct stream **out) MUST_USE;
+MUST_USE enum status registry_stream_add(struct registry *r, const struct stream_info *info,
+                                         uint32_t next_topic_id, struct stream **out);
 void registry_stream_remove(struct registry *r, struct stream *s);
 /* Add a new name for a stream. It is hidden until registry_stream_show, which removes the old one. ST_NO_MEMORY. */
-enum status registry_stream_name_add(struct registry *r, struct stream *s, struct str name,
-                                     struct stream_name **out) MUST_USE;
+MUST_USE enum status registry_stream_name_add(struct registry *r, struct stream *s, struct str name,
+                                              struct stream_name **out);
 void registry_stream_name_remove(struct registry *r, struct stream_name *n);
 void registry_stream_show(struct registry *r, struct stream_name *n);
 
 /* Add a topic. It is hidden until registry_show. Takes over the caller's reference on ST_OK. ST_NO_MEMORY. */
-enum status registry_add(struct registry *r, struct topic *t) MUST_USE;
+MUST_USE enum status registry_add(struct registry *r, struct topic *t);
 void registry_remove(struct registry *r, struct topic *t);
 /* Add a new name for a topic. It is hidden until registry_show, which replaces the old one. ST_NO_MEMORY: n still belongs to the caller. */
-enum status registry_name_add(struct registry *r, struct topic *t, struct topic_name *n) MUST_USE;
+MUST_USE enum status registry_name_add(struct registry *r, struct topic *t, struct topic_name *n);
 void registry_name_remove(struct registry *r, struct topic_name *n);
 void registry_show(struct registry *r, struct topic_name *n); /* the topic's first name, or a new one */
 #endif

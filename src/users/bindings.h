@@ -22,13 +22,13 @@ void bindings_release(struct bindings *set);
 /* ---- changes: in steps, so that only the last one needs the set alone, and that one cannot fail ---- */
 
 /* Copies an ACL without acl_problem to the end of a batch, which begins as a zeroed set. ST_NO_MEMORY. */
-enum status bindings_collect(struct bindings *batch, const struct acl *acl) MUST_USE;
+MUST_USE enum status bindings_collect(struct bindings *batch, const struct acl *acl);
 
 /* Sorts the batch, and drops its repeated ACLs and those that the set has. */
 void bindings_prepare(const struct bindings *set, struct bindings *batch);
 
 /* Makes room for a prepared batch. This is a change of the set. ST_NO_MEMORY. */
-enum status bindings_reserve(struct bindings *set, const struct bindings *batch) MUST_USE;
+MUST_USE enum status bindings_reserve(struct bindings *set, const struct bindings *batch);
 
 /* Moves the ACLs of the batch into the reserved room. The caller still releases the batch. */
 void bindings_merge(struct bindings *set, struct bindings *batch);
@@ -42,8 +42,8 @@ void bindings_sweep(struct bindings *set);
 /* ---- lookups ---- */
 
 /* Calls fn for each ACL that the filter selects, and returns its status. */
-enum status bindings_each(const struct bindings *set, const struct acl *filter, acl_fn *fn,
-                          void *arg) MUST_USE;
+MUST_USE enum status bindings_each(const struct bindings *set, const struct acl *filter, acl_fn *fn,
+                                   void *arg);
 
 struct acl_client {
     struct str user; /* without "User:" */

@@ -145,8 +145,7 @@ TEST(the_index_finds_what_a_scan_finds_after_any_changes) {
 static struct store *store;
 static struct users *users;
 
-static enum status count_acl(void *count, const struct acl *acl) {
-    (void)acl;
+static enum status count_acl(void *count, const struct acl *) {
     ++*(int *)count;
     return ST_OK;
 }

@@ -2,6 +2,7 @@
  * Changes of users and tokens: checked, written by the store, then replaced in memory. `changes` is held, except during the slow hashing.
  * Static functions that change something are called with `changes` held.
  */
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -383,7 +384,7 @@ uint32_t users_create_token(struct users *u, uint32_t user_id, struct str name, 
         memchr(name.ptr, '\0', (size_t)name.len))
         return IGGY_ERR_INVALID_PERSONAL_ACCESS_TOKEN_NAME;
     if (expiry_us != 0 && expiry_us != IGGY_NEVER &&
-        (__builtin_add_overflow(now_us, expiry_us, &expires_us) || expires_us == INT64_MAX))
+        (ckd_add(&expires_us, now_us, expiry_us) || expires_us == INT64_MAX))
         return IGGY_ERR_INVALID_PERSONAL_ACCESS_TOKEN_EXPIRY;
     secret_make_up(raw_out, USERS_TOKEN_BYTES - 1);
     token_hash((struct str){raw_out, USERS_TOKEN_BYTES - 1}, hash);

@@ -18,9 +18,7 @@ static bool add_stream(void *arg, struct arena *a, struct iggy_permissions *p) {
     return true;
 }
 
-static bool change_nothing(void *arg, struct arena *a, struct iggy_permissions *p) {
-    (void)arg;
-    (void)a;
+static bool change_nothing(void *, struct arena *, struct iggy_permissions *p) {
     p->manage_users = true;
     return false;
 }

@@ -15,14 +15,14 @@ struct permissions {
 };
 
 /* If a stream or topic is repeated, the last entry counts. ST_TOO_BIG: over USERS_PERMISSIONS_BYTES_MAX; ST_NO_MEMORY. */
-enum status permissions_new(const struct iggy_permissions *p, struct permissions **out) MUST_USE;
+MUST_USE enum status permissions_new(const struct iggy_permissions *p, struct permissions **out);
 /* From the store. ST_CORRUPT; ST_NO_MEMORY. */
-enum status permissions_load(struct bytes wire, struct permissions **out) MUST_USE;
+MUST_USE enum status permissions_load(struct bytes wire, struct permissions **out);
 void permissions_free(struct permissions *p); /* takes NULL */
 
 /* Copies them to the arena. ST_NO_MEMORY. */
-enum status permissions_show(const struct permissions *p, struct arena *a,
-                             struct iggy_permissions *out) MUST_USE;
+MUST_USE enum status permissions_show(const struct permissions *p, struct arena *a,
+                                      struct iggy_permissions *out);
 
 /* p NULL: no permissions. No allocation, no lock. stream_id and topic_id as in users_may. */
 bool permissions_allow(const struct permissions *p, enum user_action action, uint32_t stream_id,

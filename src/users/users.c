@@ -384,8 +384,7 @@ static void add_scram(struct users *u, uint32_t user_id, const struct password_s
                       struct str password) {
     struct password_secrets secrets = *checked;
     if (scram_save(password, secrets.scram) == ST_OK) {
-        uint32_t ignored = password_replace(u, user_id, checked, &secrets);
-        (void)ignored;
+        (void)password_replace(u, user_id, checked, &secrets);
     }
     explicit_bzero(&secrets, sizeof secrets);
 }

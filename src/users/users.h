@@ -29,8 +29,8 @@ struct users;
  * Loads the users. If there are none, creates root with this name and password. root_password NULL: generated_out gets a random one ("" otherwise).
  * ST_INVALID: the name or password is not allowed; ST_CORRUPT; others as the store's.
  */
-enum status users_open(struct store *store, const char *root_name, const char *root_password,
-                       struct users **out, char generated_out[USERS_PASSWORD_BYTES]) MUST_USE;
+MUST_USE enum status users_open(struct store *store, const char *root_name, const char *root_password,
+                                struct users **out, char generated_out[USERS_PASSWORD_BYTES]);
 void users_close(struct users *u); /* takes NULL */
 
 /* Calls limit_write for users, ACLs, former names and tokens. Waits for no I/O. */
@@ -44,18 +44,18 @@ struct store_user;
 bool users_row_is_valid(const struct store_user *row);
 
 /* Checks the root user's password without a login. Blocks. ST_LOGIN_REFUSED; ST_NO_MEMORY. */
-enum status users_root_password_check(struct users *u, struct str password) MUST_USE;
+MUST_USE enum status users_root_password_check(struct users *u, struct str password);
 
 /* ---- logins ---- */
 
 #define USERS_RECENT_US ((int64_t)5 * 60 * 1000000)
 
 /* Whether users_login accepted this login in the last USERS_RECENT_US, so that many connections of one client need one check. Does not block. */
-bool users_login_recent(struct users *u, struct str name, struct str password,
-                        uint32_t *user_id_out) MUST_USE;
+MUST_USE bool users_login_recent(struct users *u, struct str name, struct str password,
+                                 uint32_t *user_id_out);
 
 /* 42: no such user, wrong password, or inactive; each takes the same time. Blocks. */
-uint32_t users_login(struct users *u, struct str name, struct str password, uint32_t *user_id_out) MUST_USE;
+MUST_USE uint32_t users_login(struct users *u, struct str name, struct str password, uint32_t *user_id_out);
 /*
  * The keys for a SCRAM login. Does not block.
  * mechanism    SCRAM_SHA_256 or SCRAM_SHA_512
@@ -64,14 +64,14 @@ uint32_t users_login(struct users *u, struct str name, struct str password, uint
  * user_id_out  valid if the login succeeds. Check users_is_active again then
  * ST_NO_MEMORY.
  */
-enum status users_scram_keys(struct users *u, struct str name, int mechanism, struct scram_keys *out,
-                             uint32_t *user_id_out) MUST_USE;
+MUST_USE enum status users_scram_keys(struct users *u, struct str name, int mechanism, struct scram_keys *out,
+                                      uint32_t *user_id_out);
 
 /* The iterations of each mechanism's keys; 0: the user has none. Does not block. ST_NOT_FOUND: no such user. */
-enum status users_scram_iterations(struct users *u, struct str name, int32_t out[SCRAM_MECHANISMS]) MUST_USE;
+MUST_USE enum status users_scram_iterations(struct users *u, struct str name, int32_t out[SCRAM_MECHANISMS]);
 
 /* 53: unknown; 54: expired; 47: the user is inactive. Blocks. */
-uint32_t users_login_token(struct users *u, struct str token, uint32_t *user_id_out) MUST_USE;
+MUST_USE uint32_t users_login_token(struct users *u, struct str token, uint32_t *user_id_out);
 
 /* ---- permissions ---- */
 
@@ -156,50 +156,50 @@ bool users_have(struct users *u, struct str name);
 bool users_is_active(struct users *u, uint32_t user_id);
 
 /* The active user with this name. False: there is none. */
-bool users_find_active(struct users *u, struct str name, uint32_t *user_id_out) MUST_USE;
+MUST_USE bool users_find_active(struct users *u, struct str name, uint32_t *user_id_out);
 
 /* ---- lookups: copies in the arena ---- */
 
 /* ST_NOT_FOUND; ST_NO_MEMORY. */
-enum status users_find(struct users *u, const struct iggy_identifier *id, struct arena *a,
-                       struct iggy_user_details *out) MUST_USE;
+MUST_USE enum status users_find(struct users *u, const struct iggy_identifier *id, struct arena *a,
+                                struct iggy_user_details *out);
 /* Sorted by id. ST_NO_MEMORY. */
-enum status users_list(struct users *u, struct arena *a, struct iggy_get_users_res *out) MUST_USE;
-enum status users_tokens(struct users *u, uint32_t user_id, struct arena *a,
-                         struct iggy_get_tokens_res *out) MUST_USE;
+MUST_USE enum status users_list(struct users *u, struct arena *a, struct iggy_get_users_res *out);
+MUST_USE enum status users_tokens(struct users *u, uint32_t user_id, struct arena *a,
+                                  struct iggy_get_tokens_res *out);
 
 /* ---- ACLs: these block. Errors as the store's; after an error nothing has changed ---- */
 
 /* acls: without acl_problem; existing ones are no error. ST_OUT_OF_RANGE: more than ACLS_MAX. */
-enum status users_add_acls(struct users *u, const struct acl *acls, size_t count) MUST_USE;
-enum status users_remove_acls(struct users *u, const struct acl *acls, size_t count) MUST_USE;
+MUST_USE enum status users_add_acls(struct users *u, const struct acl *acls, size_t count);
+MUST_USE enum status users_remove_acls(struct users *u, const struct acl *acls, size_t count);
 
 /* Calls fn for each ACL that the filter selects. fn must not call functions of this header. */
-enum status users_each_acl(struct users *u, const struct acl *filter, acl_fn *fn, void *arg) MUST_USE;
+MUST_USE enum status users_each_acl(struct users *u, const struct acl *filter, acl_fn *fn, void *arg);
 
 /* ---- changes: block ---- */
 
 /* 3: too many permissions, also below; 43, 44, 45: invalid name, password or status; 46: the name exists; 55: too many users. */
-uint32_t users_create(struct users *u, const struct iggy_create_user_req *in, uint32_t *user_id_out) MUST_USE;
+MUST_USE uint32_t users_create(struct users *u, const struct iggy_create_user_req *in, uint32_t *user_id_out);
 /* name.len -1, status 0: unchanged. 20: no such user; 43, 45, 46; 4108: root cannot become inactive. */
-uint32_t users_update(struct users *u, const struct iggy_identifier *id, struct str name,
-                      uint8_t status) MUST_USE;
-uint32_t users_set_permissions(struct users *u, const struct iggy_identifier *id,
-                               const struct iggy_permissions *p /* NULL: none */) MUST_USE; /* 20; 49: root */
-uint32_t users_delete(struct users *u, const struct iggy_identifier *id) MUST_USE;          /* 20; 48: root */
+MUST_USE uint32_t users_update(struct users *u, const struct iggy_identifier *id, struct str name,
+                               uint8_t status);
+MUST_USE uint32_t users_set_permissions(struct users *u, const struct iggy_identifier *id,
+                                        const struct iggy_permissions *p /* NULL: none */); /* 20; 49: root */
+MUST_USE uint32_t users_delete(struct users *u, const struct iggy_identifier *id);          /* 20; 48: root */
 /* 20; 42: `current` is wrong; 44. */
-uint32_t users_change_password(struct users *u, const struct iggy_identifier *id, struct str current,
-                               struct str changed) MUST_USE;
+MUST_USE uint32_t users_change_password(struct users *u, const struct iggy_identifier *id, struct str current,
+                                        struct str changed);
 /* The same without the current password. 20; 44. */
-uint32_t users_reset_password(struct users *u, const struct iggy_identifier *id, struct str changed) MUST_USE;
+MUST_USE uint32_t users_reset_password(struct users *u, const struct iggy_identifier *id, struct str changed);
 
 /*
  * Changes permissions atomically. `change` edits p, with memory from the arena, and must not block or call functions of this header. False: no change.
  * Codes as users_set_permissions, also if `change` returns false.
  */
 typedef bool permissions_change_fn(void *arg, struct arena *a, struct iggy_permissions *p);
-uint32_t users_change_permissions(struct users *u, const struct iggy_identifier *id,
-                                  permissions_change_fn *change, void *arg) MUST_USE;
+MUST_USE uint32_t users_change_permissions(struct users *u, const struct iggy_identifier *id,
+                                           permissions_change_fn *change, void *arg);
 
 /* Changes of one user's SCRAM keys, by mechanism. A mechanism is set, removed or not named. */
 struct scram_update {
@@ -217,14 +217,14 @@ struct scram_update {
  * 20: no keys to remove; 43: invalid name; 55: too many users; 4108: another user asks for root, or root would
  * be left without a password.
  */
-uint32_t users_set_scram(struct users *u, uint32_t by, struct str name,
-                         const struct scram_update *update) MUST_USE;
+MUST_USE uint32_t users_set_scram(struct users *u, uint32_t by, struct str name,
+                                  const struct scram_update *update);
 
 /*
  * expiry_us: from now; IGGY_NEVER or 0: never. raw_out: the token, which is not stored. 20: no such user; 50: invalid name; 51: the name exists;
  * 52: the user has USERS_TOKENS_MAX tokens; 56: invalid expiry.
  */
-uint32_t users_create_token(struct users *u, uint32_t user_id, struct str name, uint64_t expiry_us,
-                            char raw_out[USERS_TOKEN_BYTES]) MUST_USE;
-uint32_t users_delete_token(struct users *u, uint32_t user_id, struct str name) MUST_USE; /* 20 */
+MUST_USE uint32_t users_create_token(struct users *u, uint32_t user_id, struct str name, uint64_t expiry_us,
+                                     char raw_out[USERS_TOKEN_BYTES]);
+MUST_USE uint32_t users_delete_token(struct users *u, uint32_t user_id, struct str name); /* 20 */
 #endif

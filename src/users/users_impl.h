@@ -57,25 +57,25 @@ void user_secrets(const struct user *user, struct password_secrets *out);
 bool user_has_secrets(const struct user *user, const struct password_secrets *earlier);
 
 /* Copies. ST_CORRUPT: permissions or keys that cannot be read; ST_NO_MEMORY. */
-enum status user_new(const struct store_user *from, struct user **out) MUST_USE;
+MUST_USE enum status user_new(const struct store_user *from, struct user **out);
 void user_free(struct user *user); /* takes NULL */
 /* freed by mem_free */
-enum status token_new(const struct store_token *from, struct store_token **out) MUST_USE;
+MUST_USE enum status token_new(const struct store_token *from, struct store_token **out);
 
 /* Reserve memory, then put: with `lock` held. users_take and tokens_take leave the row to the caller. */
-enum status users_reserve(struct users *u) MUST_USE;
+MUST_USE enum status users_reserve(struct users *u);
 void users_put(struct users *u, struct user *user);
 void users_take(struct users *u, const struct user *user);
-enum status tokens_reserve(struct users *u) MUST_USE;
+MUST_USE enum status tokens_reserve(struct users *u);
 void tokens_put(struct users *u, struct store_token *token);
 void tokens_take(struct users *u, const struct store_token *token);
 
 /* For users_open. ST_CORRUPT: an ACL is not valid; others as the store's. */
-enum status users_load_acls(struct users *u) MUST_USE;
+MUST_USE enum status users_load_acls(struct users *u);
 
 /* former_names.c. Statuses as the store's. add: with `changes` held, before the user loses the name. */
-enum status former_names_load(struct users *u) MUST_USE;
-enum status former_names_add(struct users *u, struct str name) MUST_USE;
+MUST_USE enum status former_names_load(struct users *u);
+MUST_USE enum status former_names_add(struct users *u, struct str name);
 void former_names_release(struct users *u);
 
 /* users_never_had, with a lock held. */
@@ -88,8 +88,8 @@ uint32_t users_code(enum status st);
  * Stores new secrets of a password. checked: the secrets that the old password was checked against. Blocks.
  * 20: no such user; 42: the password has changed since the check.
  */
-uint32_t password_replace(struct users *u, uint32_t user_id, const struct password_secrets *checked,
-                          const struct password_secrets *secrets) MUST_USE;
+MUST_USE uint32_t password_replace(struct users *u, uint32_t user_id, const struct password_secrets *checked,
+                                   const struct password_secrets *secrets);
 
 /* Whether Iggy allows the text as a user name, or as a password. */
 bool username_is_valid(struct str name);

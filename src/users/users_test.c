@@ -515,8 +515,7 @@ TEST(a_user_has_at_most_a_hundred_tokens) {
 static const char *sought;
 static int files_searched;
 
-static int search_file(const char *path, const struct stat *st, int kind, struct FTW *at) {
-    (void)at;
+static int search_file(const char *path, const struct stat *st, int kind, struct FTW *) {
     if (kind != FTW_F || st->st_size == 0)
         return 0;
     FILE *file = fopen(path, "rb");
@@ -677,8 +676,7 @@ static void oom_loop(struct fixture *f, bool (*step)(struct fixture *f, int nth)
     fail_msg("it never runs out of allocations");
 }
 
-static bool open_users(struct fixture *f, int nth) {
-    (void)nth;
+static bool open_users(struct fixture *f, int) {
     struct users *u = NULL;
     char generated[USERS_PASSWORD_BYTES];
     enum status st = users_open(f->store, ROOT, PASSWORD, &u, generated);

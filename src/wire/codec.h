@@ -22,15 +22,15 @@ struct decode_limits {
  * ST_NO_MEMORY    the arena's limit
  * ST_UNSUPPORTED  the table does not describe this version
  */
-enum status kmsg_decode(const struct schema *s, int16_t version, const struct decode_limits *limits,
-                        struct rbuf *in, struct arena *a, void *out) MUST_USE;
+MUST_USE enum status kmsg_decode(const struct schema *s, int16_t version, const struct decode_limits *limits,
+                                 struct rbuf *in, struct arena *a, void *out);
 
 /*
  * Encode msg, a struct of s. The output borrows records and slices, and copies everything else. Errors as wbuf_put, and:
  * ST_BAD_LENGTH   a null where none is allowed; a string over 32767 bytes, which no Java client reads; slices over INT32_MAX bytes, or with a wrong sum
  * ST_UNSUPPORTED  the table does not describe this version
  */
-enum status kmsg_encode(const struct schema *s, int16_t version, const void *msg, struct wbuf *out) MUST_USE;
+MUST_USE enum status kmsg_encode(const struct schema *s, int16_t version, const void *msg, struct wbuf *out);
 
 /* Set all fields of out, a struct of s, to their defaults. */
 void kmsg_init(const struct schema *s, void *out);

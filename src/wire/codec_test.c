@@ -10,7 +10,7 @@ static const struct decode_limits limits = {.elements_max = 100, .string_max = 5
 static enum status decode_within(const struct schema *s, int16_t version, const void *bytes, size_t len,
                                  size_t bytes_max, void *out) {
     static uint8_t input[4096];
-    static _Alignas(max_align_t) uint8_t memory[4096];
+    static alignas(max_align_t) uint8_t memory[4096];
     struct arena a;
     arena_init(&a, memory, bytes_max < sizeof memory ? bytes_max : sizeof memory, 0);
     CHECK(len <= sizeof input);

@@ -205,9 +205,7 @@ static enum status snappy_block(const uint8_t *block, size_t len, size_t bytes_m
     return ST_OK;
 }
 
-static enum status snappy_inflate(struct contexts *c, struct bytes in, size_t bytes_max,
-                                  struct scratch *out) {
-    (void)c;
+static enum status snappy_inflate(struct contexts *, struct bytes in, size_t bytes_max, struct scratch *out) {
     if (!is_xerial(in))
         return snappy_block(in.ptr, (size_t)in.len, bytes_max, out);
     struct rbuf left = {in.ptr + XERIAL_HEADER, in.ptr + in.len};
@@ -222,9 +220,7 @@ static enum status snappy_inflate(struct contexts *c, struct bytes in, size_t by
     return st;
 }
 
-static enum status snappy_deflate(struct contexts *c, struct bytes in, bool is_fast, struct scratch *out) {
-    (void)c;
-    (void)is_fast;
+static enum status snappy_deflate(struct contexts *, struct bytes in, bool, struct scratch *out) {
     size_t left = (size_t)in.len, blocks = left / XERIAL_BLOCK_BYTES + 1, to = out->len;
     size_t most = XERIAL_HEADER + blocks * (4 + snappy_max_compressed_length(XERIAL_BLOCK_BYTES));
     enum status st = scratch_reserve(out, to + most);
@@ -300,9 +296,7 @@ static enum status lz4_inflate(struct contexts *c, struct bytes in, size_t bytes
     return st;
 }
 
-static enum status lz4_deflate(struct contexts *c, struct bytes in, bool is_fast, struct scratch *out) {
-    (void)c;
-    (void)is_fast;
+static enum status lz4_deflate(struct contexts *, struct bytes in, bool, struct scratch *out) {
     const LZ4F_preferences_t form = {
         .frameInfo = {.blockSizeID = LZ4F_max64KB, .blockMode = LZ4F_blockIndependent}};
     size_t most = LZ4F_compressFrameBound((size_t)in.len, &form);

@@ -15,7 +15,7 @@ struct scratch {
     size_t len, room;
 };
 /* Make room for at least len bytes. Keeps content and s->len. ST_NO_MEMORY. */
-enum status scratch_reserve(struct scratch *s, size_t len) MUST_USE;
+MUST_USE enum status scratch_reserve(struct scratch *s, size_t len);
 void scratch_release(struct scratch *s); /* fine on zeroed and on released */
 
 /* The calling thread's own scratch memory, for short use between two calls. NULL: out of memory. */
@@ -35,23 +35,23 @@ void scratch_put_back(struct scratch *s);
  * ST_NO_MEMORY
  * After a failure, out->len is what was decompressed before.
  */
-enum status codec_inflate(enum codec codec, struct bytes in, size_t bytes_max, struct scratch *out) MUST_USE;
+MUST_USE enum status codec_inflate(enum codec codec, struct bytes in, size_t bytes_max, struct scratch *out);
 
 /*
  * Compress in and append it to out, which must not contain in. codec is not CODEC_NONE. The form is that of Java clients: snappy with xerial framing, lz4
  * with independent blocks of 64 KiB. ST_NO_MEMORY: out->len is as before.
  */
-enum status codec_deflate(enum codec codec, struct bytes in, struct scratch *out) MUST_USE;
+MUST_USE enum status codec_deflate(enum codec codec, struct bytes in, struct scratch *out);
 
 /*
  * As codec_deflate, for data that is sent and not stored: gzip and zstd use level 1. Snappy is raw, as
  * librdkafka writes it, because not every client reads Java's form.
  */
-enum status codec_deflate_fast(enum codec codec, struct bytes in, struct scratch *out) MUST_USE;
+MUST_USE enum status codec_deflate_fast(enum codec codec, struct bytes in, struct scratch *out);
 
 /* As codec_deflate, in the form of `like`, which has the same codec: some clients read only raw snappy. */
-enum status codec_deflate_like(enum codec codec, struct bytes like, struct bytes in,
-                               struct scratch *out) MUST_USE;
+MUST_USE enum status codec_deflate_like(enum codec codec, struct bytes like, struct bytes in,
+                                        struct scratch *out);
 
 const char *codec_name(enum codec codec); /* "none", "gzip", "snappy", "lz4", "zstd" */
 #endif

@@ -497,8 +497,7 @@ TEST(a_threads_spare_is_kept_while_it_is_small) {
 }
 
 /* A thread of its own has no contexts and no scratch yet: theirs are among the allocations that fail. The leak checker sees that they go with it. */
-static void *all_codecs(void *unused) {
-    (void)unused;
+static void *all_codecs(void *) {
     FOR_EACH_CODEC(codec) {
         struct scratch out = {0}, *again = scratch_of_thread();
         enum status st = codec_deflate(codec, (struct bytes){(const uint8_t *)"abcdabcdabcdabcd", 16}, &out);

@@ -351,7 +351,7 @@ static void check_group(const struct schema *s, const uint8_t *msg, const json_t
 /* ---- the tests ---- */
 
 static enum status decode(const struct row *row, struct rbuf *in, struct arena *a, void **out) {
-    static _Alignas(max_align_t) uint8_t msg[1024];
+    static alignas(max_align_t) uint8_t msg[1024];
     ROW_CHECK(row->schema->size <= sizeof msg);
     memset(msg, 0xa5, sizeof msg);
     *out = msg;

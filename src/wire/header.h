@@ -21,13 +21,13 @@ int16_t response_header_version(int16_t api_key, int16_t api_version);
  * Read a header, and skip its tagged fields. With at least 8 bytes, out->api_key, api_version and correlation_id are set also after a failure.
  * ST_TRUNCATED. ST_BAD_LENGTH: the length of client_id is below -1.
  */
-enum status request_header_decode(struct rbuf *in, struct request_header *out) MUST_USE;
+MUST_USE enum status request_header_decode(struct rbuf *in, struct request_header *out);
 
 /* The same for a known header_version, 1 or 2. */
-enum status request_header_decode_as(struct rbuf *in, int16_t header_version,
-                                     struct request_header *out) MUST_USE;
+MUST_USE enum status request_header_decode_as(struct rbuf *in, int16_t header_version,
+                                              struct request_header *out);
 
 /* Write the header of the response to (api_key, api_version). Errors as wbuf_put. */
-enum status response_header_encode(int16_t api_key, int16_t api_version, int32_t correlation_id,
-                                   struct wbuf *out) MUST_USE;
+MUST_USE enum status response_header_encode(int16_t api_key, int16_t api_version, int32_t correlation_id,
+                                            struct wbuf *out);
 #endif

@@ -36,7 +36,7 @@ struct batch {
  * ST_BAD_LENGTH  the declared length is impossible
  * ST_BAD_RECORD  magic is not 2 (only out->magic is set), or the codec is unknown (all but codec is set)
  */
-enum status batch_read(struct bytes in, struct batch *out) MUST_USE;
+MUST_USE enum status batch_read(struct bytes in, struct batch *out);
 
 struct batch_limits {
     int64_t bytes_max;     /* records after decompression (D1-40, D1-42) */
@@ -78,8 +78,8 @@ struct batch_report {
  * ST_NO_MEMORY
  * After the late ST_BAD_TIMESTAMP and ST_NO_KEY the batch is well formed: iterate it to find the refused records.
  */
-enum status batch_check(struct bytes records, const struct batch_limits *limits, struct scratch *scratch,
-                        struct batch_report *out) MUST_USE;
+MUST_USE enum status batch_check(struct bytes records, const struct batch_limits *limits,
+                                 struct scratch *scratch, struct batch_report *out);
 
 /* Write the offset and leader epoch that a server assigns. */
 void batch_assign(uint8_t *batch, int64_t base_offset, int32_t leader_epoch);
@@ -94,18 +94,18 @@ void batch_set_append_time(uint8_t *batch, int32_t size_bytes, int64_t append_ms
  * Write the batch with another codec to out, which must not contain body. Only length, attributes and CRC change. Any thread.
  * batch must have been checked; body is batch_report.body. ST_TOO_BIG: over 2 GiB. ST_NO_MEMORY.
  */
-enum status batch_recode(const uint8_t *batch, struct bytes body, enum codec codec,
-                         struct scratch *out) MUST_USE;
+MUST_USE enum status batch_recode(const uint8_t *batch, struct bytes body, enum codec codec,
+                                  struct scratch *out);
 
 /* As batch_recode, for a whole uncompressed batch, and with codec_deflate_fast. */
-enum status batch_compress_fast(struct bytes batch, enum codec codec, struct scratch *out) MUST_USE;
+MUST_USE enum status batch_compress_fast(struct bytes batch, enum codec codec, struct scratch *out);
 
 /* As batch_recode, for a batch from batch_read: other records, with the same codec, offsets and producer. */
-enum status batch_replace_records(const struct batch *b, struct bytes body, int32_t records_count,
-                                  int64_t max_timestamp, struct scratch *out) MUST_USE;
+MUST_USE enum status batch_replace_records(const struct batch *b, struct bytes body, int32_t records_count,
+                                           int64_t max_timestamp, struct scratch *out);
 
 /* Append the bytes that one call of records_next has accepted, with this offset delta. ST_NO_MEMORY. */
-enum status record_copy(struct bytes record, int32_t offset_delta, struct scratch *out) MUST_USE;
+MUST_USE enum status record_copy(struct bytes record, int32_t offset_delta, struct scratch *out);
 
 /* Its fields are borrowed; len -1: null. */
 struct record {
@@ -136,15 +136,15 @@ static inline int64_t record_timestamp(const struct batch *b, const struct recor
  * The decompressed records of a batch, for records_iter_init. Borrowed from the batch, or from scratch until its next use.
  * ST_TOO_BIG: over bytes_max. ST_BAD_RECORD: cannot be decompressed. ST_NO_MEMORY.
  */
-enum status batch_records(const struct batch *b, int64_t bytes_max, struct scratch *scratch,
-                          struct bytes *body_out) MUST_USE;
+MUST_USE enum status batch_records(const struct batch *b, int64_t bytes_max, struct scratch *scratch,
+                                   struct bytes *body_out);
 void records_iter_init(struct records_iter *it, struct bytes body, int32_t records_count);
 
 /* The next record, with its headers checked. ST_NOT_FOUND: there are no more. ST_BAD_RECORD: not well formed; stop here. */
-enum status records_next(struct records_iter *it, struct record *out) MUST_USE;
+MUST_USE enum status records_next(struct records_iter *it, struct record *out);
 
 /* The next of record->headers_count headers. `at` starts as record->headers and is advanced. ST_BAD_RECORD. */
-enum status record_header_next(struct bytes *at, struct record_header *out) MUST_USE;
+MUST_USE enum status record_header_next(struct bytes *at, struct record_header *out);
 
 /* Builds a batch: init, add each record, finish. Fields below records_count may be changed before finish. */
 struct batch_builder {
@@ -158,15 +158,15 @@ struct batch_builder {
     int16_t attributes;                  /* without the codec; 0 */
 };
 /* base_timestamp: Java's producer takes that of the first record. ST_NO_MEMORY. */
-enum status batch_builder_init(struct batch_builder *b, struct scratch *out, int64_t base_timestamp) MUST_USE;
+MUST_USE enum status batch_builder_init(struct batch_builder *b, struct scratch *out, int64_t base_timestamp);
 /*
  * offset_delta below 0: the record's number in the batch. Header keys are never null.
  * ST_TOO_BIG: the batch would be over 2 GiB. ST_NO_MEMORY. After a failure the batch is as before the call.
  */
-enum status batch_builder_add(struct batch_builder *b, int64_t timestamp, int32_t offset_delta,
-                              struct bytes key, struct bytes value, const struct record_header *headers,
-                              int32_t headers_count) MUST_USE;
+MUST_USE enum status batch_builder_add(struct batch_builder *b, int64_t timestamp, int32_t offset_delta,
+                                       struct bytes key, struct bytes value,
+                                       const struct record_header *headers, int32_t headers_count);
 /* Write the header and compress. batch_out points into out. scratch is only used with a codec. ST_NO_MEMORY. */
-enum status batch_builder_finish(struct batch_builder *b, int64_t base_offset, enum codec codec,
-                                 struct scratch *scratch, struct bytes *batch_out) MUST_USE;
+MUST_USE enum status batch_builder_finish(struct batch_builder *b, int64_t base_offset, enum codec codec,
+                                          struct scratch *scratch, struct bytes *batch_out);
 #endif

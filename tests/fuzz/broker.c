@@ -41,8 +41,7 @@ static void await(sem_t *event) {
         continue;
 }
 
-static int remove_entry(const char *path, const struct stat *info, int kind, struct FTW *place) {
-    (void)info, (void)kind, (void)place;
+static int remove_entry(const char *path, const struct stat *, int, struct FTW *) {
     return remove(path);
 }
 
@@ -51,8 +50,7 @@ static void remove_tree(const char *path) {
 }
 
 /* The result false makes server_run stop in the usual way, without a signal. */
-static bool broker_on_ready(const struct config *config, bool has_http) {
-    (void)config, (void)has_http;
+static bool broker_on_ready(const struct config *, bool) {
     broker.was_ready = true;
     sem_post(&broker.ready);
     await(&broker.stop);
@@ -61,7 +59,7 @@ static bool broker_on_ready(const struct config *config, bool has_http) {
 
 static void *broker_main(void *unused) {
     broker.was_ready = false;
-    (void)!server_run(&broker.config, broker_on_ready);
+    (void)server_run(&broker.config, broker_on_ready);
     ASSERT_ALWAYS(broker.was_ready);
     return unused;
 }

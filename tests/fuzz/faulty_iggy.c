@@ -214,51 +214,44 @@ static void fault_refuse(const struct fault *fault, const struct iggy_command *c
     reply_set_body(r, &out);
 }
 
-static void fault_evict(const struct fault *fault, const struct iggy_command *command, struct reply *r) {
+static void fault_evict(const struct fault *fault, const struct iggy_command *, struct reply *r) {
     static const uint32_t versions[] = {IGGY_0_11, IGGY_0_12_0, IGGY_0_12_1, IGGY_NEWEST, 0, UINT32_MAX};
     const struct iggy_header h = {.frame = {.kind = IGGY_EVICTION},
                                   .eviction = {.reason = fault->how % 32,
                                                .protocol_min = versions[fault->place % 6],
                                                .protocol_max = versions[fault->place / 6 % 6]}};
-    (void)command;
     iggy_header_encode(&h, r->bytes);
     reply_resize(r, 0);
 }
 
-static void fault_header(const struct fault *fault, const struct iggy_command *command, struct reply *r) {
-    (void)command;
+static void fault_header(const struct fault *fault, const struct iggy_command *, struct reply *r) {
     change_bytes(fault, (size_t)fault->place * 4, r->bytes, IGGY_HEADER_BYTES);
 }
 
-static void fault_body(const struct fault *fault, const struct iggy_command *command, struct reply *r) {
-    (void)command;
+static void fault_body(const struct fault *fault, const struct iggy_command *, struct reply *r) {
     change_bytes(fault, fault->place, r->bytes + IGGY_HEADER_BYTES, r->len - IGGY_HEADER_BYTES);
 }
 
 /* Replaces the end of the body, or all of it. */
-static void fault_tail(const struct fault *fault, const struct iggy_command *command, struct reply *r) {
+static void fault_tail(const struct fault *fault, const struct iggy_command *, struct reply *r) {
     const size_t kept = fault->place % (r->len - IGGY_HEADER_BYTES + 1);
-    (void)command;
     memcpy(reply_resize(r, kept + (size_t)fault->bytes.len) + kept, fault->bytes.ptr,
            (size_t)fault->bytes.len);
 }
 
 /* The rest of the frame is lost, or all of it. */
-static void fault_cut(const struct fault *fault, const struct iggy_command *command, struct reply *r) {
-    (void)command;
+static void fault_cut(const struct fault *fault, const struct iggy_command *, struct reply *r) {
     r->len = fault->how & 2 ? 0 : fault->place % (r->len + 1);
     r->hangs_up = fault->how & 1;
 }
 
 /* Later responses overtake this one. */
-static void fault_delay(const struct fault *fault, const struct iggy_command *command, struct reply *r) {
-    (void)command;
+static void fault_delay(const struct fault *fault, const struct iggy_command *, struct reply *r) {
     r->due_ms += (int64_t)fault->how * (fault->place % 2 ? 50 : 1);
 }
 
-static void fault_repeat(const struct fault *fault, const struct iggy_command *command, struct reply *r) {
+static void fault_repeat(const struct fault *fault, const struct iggy_command *, struct reply *r) {
     struct reply *copy = mem_take(sizeof *copy);
-    (void)command;
     *copy = (struct reply){.conn = r->conn, .serial = r->serial, .due_ms = r->due_ms + fault->how};
     copy->len = r->len;
     copy->bytes = memcpy(mem_take(r->len), r->bytes, r->len);

@@ -9,8 +9,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static enum status take_file(void *user, const char *path, int64_t size_bytes) {
-    (void)user, (void)size_bytes;
+static enum status take_file(void *, const char *path, int64_t) {
     ASSERT_ALWAYS(strlen(path) < PARTITION_PATH_BYTES);
     return ST_OK;
 }

@@ -56,8 +56,7 @@ static void on_slot(struct cluster_events *events, int32_t slot) {
     ASSERT_ALWAYS(events && slot == 0);
 }
 
-static void on_listed(struct cluster_events *events) {
-    (void)events;
+static void on_listed(struct cluster_events *) {
 }
 
 static void on_problem(struct cluster_events *events, enum cluster_problem problem, const char *text) {

@@ -92,7 +92,7 @@ static void *choose_parts(struct call *c, size_t size, int32_t *count_out) {
 /* Fills in the parts of a call, and runs the next statement for each. */
 #define FOR_NEW_PARTS(c, call, part)                                             \
     (call).parts = choose_parts((c), sizeof *(call).parts, &(call).parts_count); \
-    for (__typeof__((call).parts)(part) = (call).parts; (part) < (call).parts + (call).parts_count; (part)++)
+    for (typeof((call).parts)(part) = (call).parts; (part) < (call).parts + (call).parts_count; (part)++)
 
 /* A producer's batch is its next one, repeats the last one, or leaves a gap. */
 static struct bytes choose_batch(struct call *c) {
@@ -509,17 +509,14 @@ static bool is_never_canceled(void) {
 static void ignore_expulsion(void) {
 }
 
-static void ignore_group(struct coordination_events *events, struct str group, struct bytes state) {
-    (void)events, (void)group, (void)state;
+static void ignore_group(struct coordination_events *, struct str, struct bytes) {
 }
 
-static void ignore_move(struct coordination_events *events) {
-    (void)events;
+static void ignore_move(struct coordination_events *) {
 }
 
-static void attach_coordinator(struct op *op) {
+static void attach_coordinator(struct op *) {
     static struct coordination_events events = {ignore_group, ignore_move};
-    (void)op;
     gateway.backend->coordination->attach(gateway.backend->coordination, &events);
 }
 

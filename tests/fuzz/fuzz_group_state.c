@@ -6,24 +6,20 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void no_random(void *ctx, uint8_t out[16]) {
-    (void)ctx;
+static void no_random(void *, uint8_t out[16]) {
     memset(out, 0, 16);
 }
 
-static bool topic_find(void *ctx, struct str name, struct group_topic *out) {
-    (void)ctx, (void)name;
+static bool topic_find(void *, struct str, struct group_topic *out) {
     out->parts_count = -1;
     return false;
 }
 
-static enum group_pattern pattern_find(void *ctx, struct str pattern, struct group_matches *out) {
-    (void)ctx, (void)pattern, (void)out;
+static enum group_pattern pattern_find(void *, struct str, struct group_matches *) {
     return GROUP_PATTERN_NOT_KNOWN_YET;
 }
 
-static void done(struct group_call *call) {
-    (void)call;
+static void done(struct group_call *) {
 }
 
 static void heartbeat(struct coordinator *c, struct str member) {

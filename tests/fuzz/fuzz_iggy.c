@@ -18,7 +18,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static _Alignas(max_align_t) uint8_t msg[1024];
+static alignas(max_align_t) uint8_t msg[1024];
 
 static void require(bool claim) {
     if (!claim)

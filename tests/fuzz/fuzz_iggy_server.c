@@ -173,10 +173,7 @@ static void world_renew(void) {
     world_fill();
 }
 
-static int remove_entry(const char *path, const struct stat *info, int kind, struct FTW *place) {
-    (void)info;
-    (void)kind;
-    (void)place;
+static int remove_entry(const char *path, const struct stat *, int, struct FTW *) {
     return remove(path);
 }
 
@@ -277,23 +274,19 @@ void *conn_user(const struct conn *c) {
     return c->user;
 }
 
-struct loop *conn_loop(const struct conn *c) {
-    (void)c;
+struct loop *conn_loop(const struct conn *) {
     return world.loop;
 }
 
-const char *conn_peer(const struct conn *c) {
-    (void)c;
+const char *conn_peer(const struct conn *) {
     return "fuzz"; /* no IP address, so that refused logins are not delayed */
 }
 
-void conn_local(const struct conn *c, char out[CONN_ADDRESS_BYTES]) {
-    (void)c;
+void conn_local(const struct conn *, char out[CONN_ADDRESS_BYTES]) {
     snprintf(out, CONN_ADDRESS_BYTES, "127.0.0.1:8090");
 }
 
-bool conn_is_receiving(const struct conn *c) {
-    (void)c;
+bool conn_is_receiving(const struct conn *) {
     return false; /* frames arrive whole */
 }
 
@@ -301,14 +294,10 @@ void conn_set_busy(struct conn *c, bool busy) {
     c->busy = busy;
 }
 
-void conn_set_idle_ms(struct conn *c, int64_t idle_ms) {
-    (void)c;
-    (void)idle_ms;
+void conn_set_idle_ms(struct conn *, int64_t) {
 }
 
-void conn_set_frame_bytes_max(struct conn *c, int64_t bytes_max) {
-    (void)c;
-    (void)bytes_max;
+void conn_set_frame_bytes_max(struct conn *, int64_t) {
 }
 
 void conn_pause(struct conn *c) {
@@ -323,33 +312,25 @@ void frame_free(struct frame *f) {
     mem_free(f);
 }
 
-enum status listener_new(const struct listener_settings *settings, struct listener **out) {
-    (void)settings;
+enum status listener_new(const struct listener_settings *, struct listener **out) {
     *out = NULL;
     return ST_OK;
 }
 
-int listener_port(const struct listener *l) {
-    (void)l;
+int listener_port(const struct listener *) {
     return 0;
 }
 
-void listener_open(struct listener *l) {
-    (void)l;
+void listener_open(struct listener *) {
 }
 
-void listener_drain(struct listener *l, int64_t drain_ms, struct op *done) {
-    (void)l;
-    (void)drain_ms;
-    (void)done;
+void listener_drain(struct listener *, int64_t, struct op *) {
 }
 
-void listener_free(struct listener *l) {
-    (void)l;
+void listener_free(struct listener *) {
 }
 
-void *listener_user(const struct conn *c) {
-    (void)c;
+void *listener_user(const struct conn *) {
     return world.server;
 }
 

@@ -26,8 +26,7 @@ static struct str rest;
 
 /* A listener's host is looked up, and random names must not reach the network. */
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): the library's names are reserved */
-int getaddrinfo(const char *host, const char *service, const struct addrinfo *hints, struct addrinfo **out) {
-    (void)host, (void)service, (void)hints, (void)out;
+int getaddrinfo(const char *, const char *, const struct addrinfo *, struct addrinfo **) {
     return EAI_NONAME;
 }
 

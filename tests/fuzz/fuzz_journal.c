@@ -36,7 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (used == 0 || (size_t)used > size)
         return 0;
 
-    (void)!journal_block_is_good(data, used, 1, 0);
+    (void)journal_block_is_good(data, used, 1, 0);
     check_entries((struct bytes){data + JOURNAL_BLOCK_HEADER_BYTES, used - JOURNAL_BLOCK_HEADER_BYTES});
     return 0;
 }

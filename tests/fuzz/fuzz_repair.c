@@ -27,8 +27,7 @@ static void read_as_segment(int fd) {
     segment_salvage_release(&s);
 }
 
-static enum status take_change(void *user, const struct offsets_change *change) {
-    (void)user;
+static enum status take_change(void *, const struct offsets_change *change) {
     ASSERT_ALWAYS(change->is_removal || change->set.owner.len > 0);
     return ST_OK;
 }

@@ -271,8 +271,7 @@ static void add_users(void) {
 
 /* ---- life ---- */
 
-static void on_drained(struct op *op) {
-    (void)op;
+static void on_drained(struct op *) {
     loop_call_end(&broker.drained);
 }
 
@@ -370,7 +369,7 @@ int http_broker_port(enum http_listener listener) {
 
 /* A refused login is answered at once. Its block still holds for the next request. */
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the names of the linker's --wrap */
-__typeof__(peers_refuse) __real_peers_refuse, __wrap_peers_refuse;
+typeof(peers_refuse) __real_peers_refuse, __wrap_peers_refuse;
 
 int64_t __wrap_peers_refuse(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
     (void)__real_peers_refuse(p, address, login, now_ms);

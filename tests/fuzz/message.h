@@ -14,7 +14,7 @@
 /* Strings no longer than what can be encoded again. */
 static const struct decode_limits limits = {.elements_max = 65536, .string_max = 32767};
 
-static _Alignas(max_align_t) uint8_t msg[1024];
+static alignas(max_align_t) uint8_t msg[1024];
 
 static void require(bool claim) {
     if (!claim)

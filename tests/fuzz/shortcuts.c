@@ -6,26 +6,18 @@
 
 #include "base/base.h"
 
-int fsync(int fd) {
-    (void)fd;
+int fsync(int) {
     return 0;
 }
 
-int fdatasync(int fd) {
-    (void)fd;
+int fdatasync(int) {
     return 0;
 }
 
 /* The "hash" is the password itself. */
-int argon2id_hash_encoded(const uint32_t passes, const uint32_t memory_kib, const uint32_t lanes,
-                          const void *password, const size_t password_len, const void *salt,
-                          const size_t salt_len, const size_t hash_len, char *out, const size_t out_len) {
-    (void)passes;
-    (void)memory_kib;
-    (void)lanes;
-    (void)salt;
-    (void)salt_len;
-    (void)hash_len;
+int argon2id_hash_encoded(const uint32_t, const uint32_t, const uint32_t, const void *password,
+                          const size_t password_len, const void *, const size_t, const size_t, char *out,
+                          const size_t out_len) {
     (void)snprintf(out, out_len, "plain:%.*s", (int)(password_len < 80 ? password_len : 80),
                    (const char *)password);
     return ARGON2_OK;
@@ -39,11 +31,8 @@ int argon2id_verify(const char *encoded, const void *password, const size_t pass
 }
 
 /* One digest for SCRAM's keys, instead of thousands. */
-int PKCS5_PBKDF2_HMAC(const char *pass, int passlen, const unsigned char *salt, int saltlen, int iter,
-                      const EVP_MD *digest, int keylen, unsigned char *out) {
-    (void)salt;
-    (void)saltlen;
-    (void)iter;
+int PKCS5_PBKDF2_HMAC(const char *pass, int passlen, const unsigned char *, int, int, const EVP_MD *digest,
+                      int keylen, unsigned char *out) {
     ASSERT_ALWAYS(passlen >= 0 && keylen == EVP_MD_get_size(digest));
     return EVP_Digest(pass, (size_t)passlen, out, NULL, digest, NULL);
 }

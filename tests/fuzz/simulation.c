@@ -31,7 +31,7 @@ struct simulated_thread {
     int64_t due_us;    /* of the loop's next iteration */
 };
 
-static _Thread_local bool is_simulated;
+static thread_local bool is_simulated;
 
 static struct {
     const struct simulated_peer *peer;
@@ -117,8 +117,7 @@ void simulation_run_threads(void) {
 
 /* ---- replaced files ---- */
 
-void work_submit(enum work_kind kind, struct work *w, work_fn *run) {
-    (void)kind;
+void work_submit(enum work_kind, struct work *w, work_fn *run) {
     w->run = run;
     list_push_tail(&simulation.work, &w->link);
 }
@@ -151,7 +150,7 @@ int clock_gettime(clockid_t id, struct timespec *out) {
 /* ---- threads ---- */
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the names of the linker's --wrap */
-#define WRAPPED(name) __typeof__(name) __real_##name, __wrap_##name
+#define WRAPPED(name) typeof(name) __real_##name, __wrap_##name
 WRAPPED(loop_start);
 WRAPPED(loop_call_wait);
 WRAPPED(pthread_create);
@@ -225,9 +224,8 @@ int __wrap_usleep(useconds_t duration_us) {
 /* ---- the network ---- */
 
 /* A response can name any host. So no name is looked up, and no connection leaves the process. */
-int __wrap_uv_getaddrinfo(uv_loop_t *loop, uv_getaddrinfo_t *lookup, uv_getaddrinfo_cb done, const char *host,
-                          const char *service, const struct addrinfo *hints) {
-    (void)loop, (void)lookup, (void)done, (void)host, (void)service, (void)hints;
+int __wrap_uv_getaddrinfo(uv_loop_t *, uv_getaddrinfo_t *, uv_getaddrinfo_cb, const char *, const char *,
+                          const struct addrinfo *) {
     return UV_EAI_NONAME;
 }
 

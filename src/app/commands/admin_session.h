@@ -28,11 +28,11 @@ struct admin_session {
  * user           NULL: ROOT_USERNAME, or IGGY_USERNAME
  * password_file  NULL: the password that the settings have for this user, or else a prompt
  */
-int admin_session_open(struct admin_session *s, const struct config *config, const char *user,
-                       const char *password_file) MUST_USE;
+MUST_USE int admin_session_open(struct admin_session *s, const struct config *config, const char *user,
+                                const char *password_file);
 
 /* Sends one request for a change of the user `name`, or for the list (NULL). command, in: as blocking_call. */
-int admin_session_call(struct admin_session *s, uint32_t command, const void *in, const char *name) MUST_USE;
+MUST_USE int admin_session_call(struct admin_session *s, uint32_t command, const void *in, const char *name);
 
 void admin_session_close(struct admin_session *s); /* s may be zeroed */
 #endif

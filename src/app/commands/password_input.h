@@ -14,5 +14,5 @@ struct password_input {
 };
 
 /* Returns 0, or EXIT_USAGE. The caller erases out. */
-int password_input_read(const struct password_input *input, char out[PASSWORD_INPUT_BYTES]) MUST_USE;
+MUST_USE int password_input_read(const struct password_input *input, char out[PASSWORD_INPUT_BYTES]);
 #endif

@@ -8,7 +8,7 @@
  * Checks a comma-separated list of global permissions.
  * Returns 0, or EXIT_USAGE after it has printed the first unknown name and the nearest known one.
  */
-int permission_names_check(const char *list) MUST_USE;
+MUST_USE int permission_names_check(const char *list);
 
 /* Sets the global permissions of a checked list to is_granted. The rest of p stays as it is. */
 void permission_names_apply(const char *list, bool is_granted, struct iggy_permissions *p);

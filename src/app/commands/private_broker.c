@@ -89,8 +89,7 @@ static bool prepare_copy(const char *data_dir, const char *password) {
     return !st || commands_fail(false, "%s can't be written: %s", data_dir, store_cause(st));
 }
 
-static bool on_ready(const struct config *config, bool has_http) {
-    (void)config, (void)has_http;
+static bool on_ready(const struct config *, bool) {
     return write(ready_fd, "", 1) == 1;
 }
 
@@ -138,7 +137,7 @@ static int serve(const struct config *main, const char *data_dir, int port) {
 /* The error about STORE_PAUSE_FILE is left out, because that file is intended. */
 static void print_log(const struct private_broker *b) {
     struct file_image log = {0};
-    (void)!file_read_image(b->dir_fd, LOG_FILE, LOG_BYTES_MAX, &log);
+    (void)file_read_image(b->dir_fd, LOG_FILE, LOG_BYTES_MAX, &log);
 
     struct str rest = {(const char *)log.bytes, (int32_t)log.len}, line;
     while (log.len > 0 && str_next_part(&rest, '\n', &line))

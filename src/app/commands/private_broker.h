@@ -22,8 +22,8 @@ struct private_broker {
  * dir_fd       a private directory, for the broker's log and the client file
  * client_file  gets the properties with which a client connects
  */
-bool private_broker_start(struct private_broker *b, const struct config *config, const char *data_dir,
-                          int dir_fd, const char *client_file) MUST_USE;
+MUST_USE bool private_broker_start(struct private_broker *b, const struct config *config,
+                                   const char *data_dir, int dir_fd, const char *client_file);
 
 /* Whether the broker has ended by itself. Then its log has been printed. */
 bool private_broker_has_ended(struct private_broker *b);

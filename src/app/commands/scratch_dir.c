@@ -23,23 +23,22 @@ const char *scratch_dir_parent(void) {
 }
 
 /* The users of a directory hold its lock. */
-static enum status remove_if_abandoned(void *unused, int parent_fd, const char *name) {
+static enum status remove_if_abandoned(void *, int parent_fd, const char *name) {
     const size_t prefix_len = strlen(NAME_PREFIX);
     struct stat own;
     int fd = -1;
-    (void)unused;
     if (strncmp(name, NAME_PREFIX, prefix_len) != 0 || strlen(name) != prefix_len + NAME_DIGITS)
         return ST_OK;
 
     if (!file_open(parent_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, &fd) && fstat(fd, &own) == 0 &&
         own.st_uid == geteuid() && flock(fd, LOCK_EX | LOCK_NB) == 0)
-        (void)!file_remove_tree(parent_fd, name);
+        (void)file_remove_tree(parent_fd, name);
     file_close(&fd);
     return ST_OK;
 }
 
 /* The pipe ends when its last writer has. In a session of its own, the cleaner outlives a kill of their group. */
-__attribute__((noreturn)) static void clean_at_end(const char *path, int pipe_fd) {
+[[noreturn]] static void clean_at_end(const char *path, int pipe_fd) {
     sigset_t all;
     char byte;
     sigfillset(&all);
@@ -75,7 +74,7 @@ bool scratch_dir_init(struct scratch_dir *d) {
     const char *parent = scratch_dir_parent();
     uint64_t number;
     *d = (struct scratch_dir){.dir_fd = -1, .pipe_fd = -1};
-    (void)!file_each_name(AT_FDCWD, parent, remove_if_abandoned, NULL);
+    (void)file_each_name(AT_FDCWD, parent, remove_if_abandoned, NULL);
 
     random_fill(&number, sizeof number);
     const int len =

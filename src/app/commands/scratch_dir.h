@@ -25,7 +25,7 @@ const char *scratch_dir_parent(void);
  * Also deletes this user's directories whose cleaner was killed too, as by a power failure. Release *d also
  * after an error. False: the cause has been printed.
  */
-bool scratch_dir_init(struct scratch_dir *d) MUST_USE;
+MUST_USE bool scratch_dir_init(struct scratch_dir *d);
 
 /* Waits until the directory is deleted. All other children must have ended. */
 void scratch_dir_release(struct scratch_dir *d);

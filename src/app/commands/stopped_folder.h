@@ -17,5 +17,5 @@ enum folder_use stopped_folder_probe(const char *data_dir);
  * Replaces the hash and the SCRAM keys of a user. A process of root becomes the folder's owner for good.
  * Prints the cause of a failure, and returns an exit code.
  */
-int stopped_folder_set_password(const char *data_dir, const char *name, const char *password) MUST_USE;
+MUST_USE int stopped_folder_set_password(const char *data_dir, const char *name, const char *password);
 #endif

@@ -42,7 +42,7 @@ static inline uint8_t item_format(const struct append_item *item) {
  * From the write job: check the item's batch, and set the fields that its write needs. Statuses as
  * backend_append. ST_AGAIN, only on a loop: nothing has changed, and the work pool must check the item.
  */
-enum status append_item_check(const struct partition_writer *w, struct append_item *item) MUST_USE;
+MUST_USE enum status append_item_check(const struct partition_writer *w, struct append_item *item);
 
 /* Set the result of an item, which is in no list. The last item of a call completes the call. */
 void append_item_done(struct append_item *item, enum status st);

@@ -13,7 +13,7 @@
 #define LOOP_BATCH_BYTES_MAX ((int64_t)256 << 10)
 #define LOOP_POLL_BYTES_MAX  ((int64_t)256 << 10) /* the last batch can exceed it */
 
-static _Thread_local struct {
+static thread_local struct {
     uint64_t polls_count;
     int64_t bytes; /* since that poll, compressed and decompressed */
 } decompressed;

@@ -15,9 +15,9 @@ struct embedded;
  * (L-44). ST_TIMED_OUT: the monotonic deadline_ms has passed, or the broker stops; a repeated search continues.
  * Others as partition_read.
  */
-enum status append_time_find(struct embedded *b, const struct topic *t, struct partition *p,
-                             int64_t deadline_ms, struct backend_offset_part *part) MUST_USE;
+MUST_USE enum status append_time_find(struct embedded *b, const struct topic *t, struct partition *p,
+                                      int64_t deadline_ms, struct backend_offset_part *part);
 
 /* The time of the batch with this offset, for store_retention.appended_ms. Statuses as partition_read. */
-enum status append_time_at(struct partition *p, int64_t offset, int64_t *wall_ms_out) MUST_USE;
+MUST_USE enum status append_time_at(struct partition *p, int64_t offset, int64_t *wall_ms_out);
 #endif

@@ -97,8 +97,7 @@ TEST_COSTLY(a_search_finds_the_first_batch_that_is_late_enough_also_after_a_rest
     }
 }
 
-static int make_old(const char *path, const struct stat *info, int kind, struct FTW *walk) {
-    (void)info, (void)kind, (void)walk;
+static int make_old(const char *path, const struct stat *, int, struct FTW *) {
     return utimensat(AT_FDCWD, path, (const struct timespec[]){{1, 0}, {1, 0}}, 0);
 }
 
@@ -118,8 +117,7 @@ TEST(batches_are_found_in_a_copy_that_has_lost_the_times_of_its_files) {
     rig_close(&rig);
 }
 
-static int remove_index(const char *path, const struct stat *info, int kind, struct FTW *walk) {
-    (void)info, (void)kind, (void)walk;
+static int remove_index(const char *path, const struct stat *, int, struct FTW *) {
     return strstr(path, ".idx") ? unlink(path) : 0;
 }
 

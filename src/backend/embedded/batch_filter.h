@@ -34,20 +34,20 @@ struct batch_filter {
 };
 
 /* Fill header and records. The payload is borrowed until the next read. ST_CORRUPT, ST_NO_MEMORY. */
-enum status batch_filter_read(struct batch_filter *f, const struct store_batch *b) MUST_USE;
+MUST_USE enum status batch_filter_read(struct batch_filter *f, const struct store_batch *b);
 
 /*
  * The batch without the removed records, in its format and codec; borrowed until the next read. A Kafka batch
  * ends where it did, an Iggy batch after its last message. ST_NOT_FOUND: no record stays; ST_NO_MEMORY.
  */
-enum status batch_filter_rest(struct batch_filter *f, struct store_batch *out) MUST_USE;
+MUST_USE enum status batch_filter_rest(struct batch_filter *f, struct store_batch *out);
 
 /*
  * A Kafka batch without records for the batch's own offsets from `from` on, with their producer and sequence
  * numbers. Iggy's format has no empty batch. Borrowed until the next read. ST_NO_MEMORY.
  */
-enum status batch_filter_empty(struct batch_filter *f, int64_t from, int32_t leader_epoch,
-                               struct store_batch *out) MUST_USE;
+MUST_USE enum status batch_filter_empty(struct batch_filter *f, int64_t from, int32_t leader_epoch,
+                                        struct store_batch *out);
 
 void batch_filter_release(struct batch_filter *f);
 #endif

@@ -37,5 +37,5 @@ struct compaction {
  * Seal the active segment and run one pass, as far as these are due. Blocks. One call for a partition at a
  * time. ST_CANCELED: stopping was set. Others as partition_rewrite.
  */
-enum status compaction_run(struct compaction *c) MUST_USE;
+MUST_USE enum status compaction_run(struct compaction *c);
 #endif

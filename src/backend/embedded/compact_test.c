@@ -506,8 +506,7 @@ static struct backend_append_part send_numbered(int form, const char *keys, int3
     return send_as(keys, TIMESTAMP_MS, (struct sending){.form = form, .producer = 1, .sequence = sequence});
 }
 
-static enum status count_batch(void *count, const struct sealed_batch *b) {
-    (void)b;
+static enum status count_batch(void *count, const struct sealed_batch *) {
     ++*(int32_t *)count;
     return ST_OK;
 }

@@ -21,9 +21,9 @@ struct any_batch {
     int64_t base_offset, next_offset;
 };
 /* Read the header at the start of bytes. format: STORE_FORMAT_*. ST_CORRUPT: there is no whole batch. */
-enum status any_batch_read(struct bytes bytes, uint8_t format, struct any_batch *out) MUST_USE;
+MUST_USE enum status any_batch_read(struct bytes bytes, uint8_t format, struct any_batch *out);
 /* The same for a batch that compaction may have changed: the end of an Iggy batch is in its last message. */
-enum status any_batch_read_stored(struct bytes bytes, uint8_t format, struct any_batch *out) MUST_USE;
+MUST_USE enum status any_batch_read_stored(struct bytes bytes, uint8_t format, struct any_batch *out);
 
 /* Slices of batches in one format, and their memory. Zeroed is empty. */
 struct read_out {
@@ -39,7 +39,7 @@ struct read_out {
 void read_out_release(struct read_out *out);
 
 /* Whether all runs of a read have this format already. */
-bool read_is_of(const struct store_read *data, enum backend_format format) MUST_USE;
+MUST_USE bool read_is_of(const struct store_read *data, enum backend_format format);
 
 struct convert {
     enum backend_format format; /* to convert to */
@@ -57,5 +57,5 @@ struct convert {
  * ST_UNMAPPABLE: the first message cannot be a record, and skip is false; ST_CORRUPT: the first batch;
  * ST_NO_MEMORY.
  */
-enum status convert_read(struct convert *c, const struct store_read *data, struct read_out *out) MUST_USE;
+MUST_USE enum status convert_read(struct convert *c, const struct store_read *data, struct read_out *out);
 #endif

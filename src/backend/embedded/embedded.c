@@ -221,8 +221,7 @@ static struct store_retention topic_retention(struct embedded *b, const struct t
                                     .appended_ms = topic_is_kafkas(b, t) ? NULL : append_time_at};
 }
 
-static void partition_upkeep(struct embedded *b, struct topic *t, struct partition *p, void *user) {
-    (void)user;
+static void partition_upkeep(struct embedded *b, struct topic *t, struct partition *p, void *) {
     int64_t cut = 0;
     int32_t dropped = 0;
     if (atomic_load(&b->stopping))
@@ -285,8 +284,7 @@ static void upkeep_run(struct embedded *b) {
     producers_upkeep_end(b);
 }
 
-static void partition_sync_soon(struct embedded *b, struct topic *t, struct partition *p, void *user) {
-    (void)user;
+static void partition_sync_soon(struct embedded *b, struct topic *t, struct partition *p, void *) {
     if (partition_is_open(p) && partition_unsynced_bytes(p) > 0)
         writer_sync(b, t, p);
 }

@@ -37,8 +37,8 @@ struct embedded_settings {
 };
 
 /* Open the data folder, before the loops start. Statuses and error as store_open. The settings are copied. */
-enum status embedded_new(const struct embedded_settings *settings, struct backend **out,
-                         struct store_error *error) MUST_USE;
+MUST_USE enum status embedded_new(const struct embedded_settings *settings, struct backend **out,
+                                  struct store_error *error);
 
 /* These live as long as the backend. */
 const char *embedded_cluster_id(const struct backend *b);

@@ -182,19 +182,19 @@ struct topic_rules rules_of_topic(struct embedded *b, const struct topic *t);
 /* At least 1, and grows when the rules change. Read the version before the rules. */
 uint64_t rules_version(const struct embedded *b, const struct topic *t);
 /* Log the topics that keeps_all excludes from compaction. ST_NO_MEMORY. */
-enum status rules_report_kept(struct embedded *b) MUST_USE;
+MUST_USE enum status rules_report_kept(struct embedded *b);
 
 /* The texts stay borrowed. NULL: out of memory. */
-struct backend_setting *settings_to_backend(const struct store_topic_settings *from,
-                                            struct arena *a) MUST_USE;
+MUST_USE struct backend_setting *settings_to_backend(const struct store_topic_settings *from,
+                                                     struct arena *a);
 /* Make one change. s has room for an item that is added. ST_AGAIN: the value is not `before`; ST_NO_MEMORY. */
-enum status settings_change(struct store_topic_settings *s, struct arena *a,
-                            const struct backend_change *change) MUST_USE;
+MUST_USE enum status settings_change(struct store_topic_settings *s, struct arena *a,
+                                     const struct backend_change *change);
 
 void defaults_init(struct stored_defaults *d); /* on zeroed memory */
 void defaults_release(struct stored_defaults *d);
 /* Load the defaults, store all changes or none, and apply the result. Blocks. Statuses as store_topic_set. */
-enum status defaults_update(struct embedded *b, const struct backend_change *changes, int32_t count) MUST_USE;
+MUST_USE enum status defaults_update(struct embedded *b, const struct backend_change *changes, int32_t count);
 enum status embedded_defaults(struct backend *b, struct arena *a, struct setting_list *out);
 
 /* ---- append.c ---- */
@@ -265,11 +265,11 @@ struct partition *read_partition(const struct backend_read *r, int32_t part);
  * clients crash on those, or ask for them again and again. Only the last batch of the log always stays.
  * is_first: of its response, so one batch may exceed bytes_max. Otherwise as partition_read_within.
  */
-enum status gaps_read(struct partition *p, int64_t offset, int64_t bytes_max, bool is_first, bool wait,
-                      struct store_read *out) MUST_USE;
+MUST_USE enum status gaps_read(struct partition *p, int64_t offset, int64_t bytes_max, bool is_first,
+                               bool wait, struct store_read *out);
 
 /* An offset from which an open partition has count records, or its start. Blocks. As partition_read. */
-enum status gaps_find_last(struct partition *p, int64_t count, int64_t *offset_out) MUST_USE;
+MUST_USE enum status gaps_find_last(struct partition *p, int64_t count, int64_t *offset_out);
 
 /* ---- report.c: log lines ---- */
 
@@ -347,7 +347,7 @@ void embedded_write_metrics(const struct backend *b, const struct access_user *u
 
 void configured_groups_init(struct configured_groups *c);
 /* Load the settings of the store. ST_NO_MEMORY, ST_CORRUPT, ST_IO. */
-enum status configured_groups_load(struct configured_groups *c, struct store *s) MUST_USE;
+MUST_USE enum status configured_groups_load(struct configured_groups *c, struct store *s);
 void configured_groups_change(struct embedded *b, void *call); /* backend_configure_groups. Blocks */
 void configured_groups_write_limit(struct configured_groups *c, FILE *to); /* any thread */
 void configured_groups_release(struct configured_groups *c);
@@ -355,7 +355,7 @@ void configured_groups_release(struct configured_groups *c);
 /* ---- group_members.c ---- */
 
 /* Read the groups of the store. The caller releases the arena, also after ST_NO_MEMORY, ST_CORRUPT, ST_IO. */
-enum status stored_groups_load(struct embedded *b) MUST_USE;
+MUST_USE enum status stored_groups_load(struct embedded *b);
 
 /* Stores the uptime if at least unsaved_ms of this run are missing in it. Blocks. A later call retries. */
 void stored_groups_save_uptime(struct embedded *b, int64_t unsaved_ms);
@@ -373,5 +373,5 @@ struct uptime offset_ages_uptime(const struct offset_changes *c);
 void offset_ages_reset(struct offset_changes *c);
 
 /* The same for one group, and stored but not synced. Blocks. The rest is as for store_offsets_touch. */
-enum status offset_ages_reset_group(struct embedded *b, struct str group, int32_t *count_out) MUST_USE;
+MUST_USE enum status offset_ages_reset_group(struct embedded *b, struct str group, int32_t *count_out);
 #endif

@@ -70,8 +70,7 @@ static void save_run(struct embedded *b, void *user) {
         call->parts[i].status = st;
 }
 
-static struct store_members uptime_row(const void *state, int32_t nth) {
-    (void)nth;
+static struct store_members uptime_row(const void *state, int32_t) {
     return (struct store_members){UPTIME_ROW, *(const struct bytes *)state};
 }
 
@@ -87,8 +86,7 @@ static enum status save_uptime_row(struct embedded *b) {
     return st;
 }
 
-static enum status stop_at_owner(void *user, struct str owner) {
-    (void)user, (void)owner;
+static enum status stop_at_owner(void *, struct str) {
     return ST_EXISTS;
 }
 
@@ -110,8 +108,7 @@ static void members_save(struct coordination *c, struct coordination_save *call)
               save_run);
 }
 
-static enum group_place members_place(struct coordination *c, struct str group, int64_t now_ms) {
-    (void)c, (void)group, (void)now_ms;
+static enum group_place members_place(struct coordination *, struct str, int64_t) {
     return PLACE_HERE;
 }
 

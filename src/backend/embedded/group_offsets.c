@@ -553,8 +553,7 @@ void embedded_groups(struct backend *backend, struct backend_groups *call) {
     op_complete(&call->op, ST_OK);
 }
 
-static enum status stop_at_first(void *found, const struct store_offset *o) {
-    (void)o;
+static enum status stop_at_first(void *found, const struct store_offset *) {
     *(bool *)found = true;
     return ST_AGAIN;
 }
@@ -563,6 +562,6 @@ bool embedded_group_has_offsets(struct backend *b, struct str group) {
     struct owner_name owner NOT_ZEROED;
     bool found = false;
     owner_name_of(&owner, group);
-    (void)!store_offsets_each(embedded_of(b)->store, owner.name, stop_at_first, &found);
+    (void)store_offsets_each(embedded_of(b)->store, owner.name, stop_at_first, &found);
     return found;
 }

@@ -33,7 +33,7 @@ void key_map_init(struct key_map *m, int64_t bytes_max);
 void key_map_release(struct key_map *m); /* returns the memory to the system */
 
 /* offset >= 0. ST_OVER_BUDGET: the key is new, and the map is full; ST_NO_MEMORY. */
-enum status key_map_put(struct key_map *m, struct key_hash key, int64_t offset) MUST_USE;
+MUST_USE enum status key_map_put(struct key_map *m, struct key_hash key, int64_t offset);
 
 /* The offset that was put last; -1: the key is unknown. */
 int64_t key_map_get(const struct key_map *m, struct key_hash key);

@@ -11,9 +11,8 @@
 
 static _Atomic uint32_t allowed; /* a bit for each enum user_action */
 
-static enum status fake_may(void *ctx, const struct access_user *user, enum user_action action,
+static enum status fake_may(void *, const struct access_user *user, enum user_action action,
                             uint32_t stream_id, uint32_t topic_id) {
-    (void)ctx;
     CHECK_EQ(user->id, 7);
     CHECK_EQ(stream_id, 1);
     bool whole_stream = action == ACTION_CREATE_TOPIC;

@@ -81,12 +81,12 @@ bool producer_states_leave_gap(const struct producer_states *ps, const struct nu
  * ST_UNKNOWN_PRODUCER  Iggy: the first batch of an unknown producer must have sequence 0. Kafka accepts any
  * ST_FENCED            the producer has a newer epoch
  */
-enum status producer_states_check(const struct producer_states *ps, const struct numbered_batch *batch,
-                                  int64_t *offset_out) MUST_USE;
+MUST_USE enum status producer_states_check(const struct producer_states *ps,
+                                           const struct numbered_batch *batch, int64_t *offset_out);
 
 /* Make a batch the newest of its producer, without a check. ST_NO_MEMORY: nothing has changed. */
-enum status producer_states_add(struct producer_states *ps, const struct numbered_batch *batch,
-                                struct producer_time appended, struct producer_undo *undo_out) MUST_USE;
+MUST_USE enum status producer_states_add(struct producer_states *ps, const struct numbered_batch *batch,
+                                         struct producer_time appended, struct producer_undo *undo_out);
 
 /* Take back the last `count` calls of producer_states_add. undos: in the order of those calls. */
 void producer_states_undo(struct producer_states *ps, const struct producer_undo *undos, int32_t count);
@@ -98,18 +98,18 @@ void producer_states_trim(struct producer_states *ps);
 int32_t producer_states_expire(struct producer_states *ps, struct producer_time now);
 
 /* The states as bytes (docs/internals/STORE.md). *out: owned by the caller (mem_free). ST_NO_MEMORY. */
-enum status producer_states_encode(const struct producer_states *ps, uint8_t **out, size_t *len_out) MUST_USE;
+MUST_USE enum status producer_states_encode(const struct producer_states *ps, uint8_t **out, size_t *len_out);
 
 /*
  * Fill empty states from those bytes. monotonic_ms stands for the time of each producer's last append.
  * ST_CORRUPT, ST_NO_MEMORY: the states stay empty.
  */
-enum status producer_states_decode(struct producer_states *ps, struct bytes in,
-                                   int64_t monotonic_ms) MUST_USE;
+MUST_USE enum status producer_states_decode(struct producer_states *ps, struct bytes in,
+                                            int64_t monotonic_ms);
 
 /* Copy all producers into the arena. ST_NO_MEMORY. */
-enum status producer_states_list(const struct producer_states *ps, struct arena *a,
-                                 struct backend_producer **out, int32_t *count_out) MUST_USE;
+MUST_USE enum status producer_states_list(const struct producer_states *ps, struct arena *a,
+                                          struct backend_producer **out, int32_t *count_out);
 
 void producer_states_release(struct producer_states *ps); /* empty afterwards */
 #endif

@@ -186,10 +186,9 @@ void partition_producers_note_synced(struct partition *p, struct topic *t, int64
     work_submit(WORK_SYNCS, &producers->save_work, save_run);
 }
 
-void partition_producers_upkeep(struct embedded *b, struct topic *t, struct partition *p, void *user) {
+void partition_producers_upkeep(struct embedded *b, struct topic *t, struct partition *p, void *) {
     struct partition_producers *producers = &writer_of(p)->producers;
     const bool is_loaded = atomic_load(&producers->is_loaded);
-    (void)user;
     if (is_loaded) {
         pthread_mutex_lock(&producers->lock);
         b->expired_producers_count +=

@@ -40,10 +40,10 @@ void partition_producers_init(struct partition_producers *producers); /* on zero
 void partition_producers_release(struct partition_producers *producers);
 
 /* Load the states of an open partition, once. With the lock. Blocks. ST_NOT_FOUND, ST_IO, ST_NO_MEMORY. */
-enum status partition_producers_load(struct partition *p) MUST_USE;
+MUST_USE enum status partition_producers_load(struct partition *p);
 
 /* store_settings.user_state */
-enum status partition_producers_state(struct partition *p, struct store_state *out) MUST_USE;
+MUST_USE enum status partition_producers_state(struct partition *p, struct store_state *out);
 
 /*
  * Count appends that have become durable, and save the states in the background after PRODUCERS_SYNCED_BYTES.

@@ -27,13 +27,8 @@ struct response {
     int64_t offset, timestamp_ms;
 };
 
-static enum status may_until_revoked(void *ctx, const struct access_user *asker, enum user_action action,
-                                     uint32_t stream_id, uint32_t topic_id) {
-    (void)ctx;
-    (void)asker;
-    (void)action;
-    (void)stream_id;
-    (void)topic_id;
+static enum status may_until_revoked(void *, const struct access_user *, enum user_action, uint32_t,
+                                     uint32_t) {
     return atomic_load(&is_revoked) ? ST_DENIED : ST_OK;
 }
 

@@ -18,13 +18,7 @@ static struct backend_read call;
 static _Atomic int32_t questions_count;
 static _Atomic bool is_revoked;
 
-static enum status count_question(void *ctx, const struct access_user *asker, enum user_action action,
-                                  uint32_t stream_id, uint32_t topic_id) {
-    (void)ctx;
-    (void)asker;
-    (void)action;
-    (void)stream_id;
-    (void)topic_id;
+static enum status count_question(void *, const struct access_user *, enum user_action, uint32_t, uint32_t) {
     atomic_fetch_add(&questions_count, 1);
     return atomic_load(&is_revoked) ? ST_DENIED : ST_OK;
 }

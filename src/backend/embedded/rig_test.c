@@ -106,8 +106,7 @@ struct cancel {
     struct op op, *target;
 };
 
-static void begin_cancel(struct backend *b, void *call) {
-    (void)b;
+static void begin_cancel(struct backend *, void *call) {
     struct cancel *c = call;
     op_start(&c->op, NULL);
     op_cancel(c->target);
@@ -121,8 +120,7 @@ void rig_cancel(struct rig *rig, int loop, struct op *op) {
     turn_wait(&turn);
 }
 
-static void begin_nothing(struct backend *b, void *call) {
-    (void)b;
+static void begin_nothing(struct backend *, void *call) {
     op_start(call, NULL);
     op_complete(call, ST_OK);
 }

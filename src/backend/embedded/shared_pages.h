@@ -83,7 +83,8 @@ bool shared_pages_apply(struct partition_pages *pages, struct partition *p, uint
  * NULL: the caller must read the store, which also reports any error. If this call has read batches that are
  * not all Kafka's, they are in *data_out, which was empty.
  */
-struct page_loan *shared_pages_borrow(struct shared_pages *home, const struct shared_page_query *request,
-                                      struct store_read *data_out) MUST_USE;
+MUST_USE struct page_loan *shared_pages_borrow(struct shared_pages *home,
+                                               const struct shared_page_query *request,
+                                               struct store_read *data_out);
 void page_loan_free(struct page_loan *loan); /* takes NULL */
 #endif

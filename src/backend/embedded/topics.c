@@ -259,8 +259,7 @@ static enum status configure_one(struct embedded *b, struct topic *t, void *user
     return st;
 }
 
-static void wake_if_compacted(struct embedded *b, struct topic *t, struct partition *p, void *user) {
-    (void)user;
+static void wake_if_compacted(struct embedded *b, struct topic *t, struct partition *p, void *) {
     if (rules_of_topic(b, t).compacts)
         cleaner_wake(&b->cleaner, t, p);
 }

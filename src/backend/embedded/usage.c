@@ -63,9 +63,8 @@ static const char *append_problem(struct partition *p) {
     return NULL;
 }
 
-static void check_partition(struct embedded *b, struct topic *t, struct partition *p, void *call) {
+static void check_partition(struct embedded *, struct topic *t, struct partition *p, void *call) {
     struct backend_check *c = call;
-    (void)b;
     if (c->summary)
         return;
 
@@ -129,7 +128,7 @@ static enum status measure_topic(struct embedded *b, struct topic *t, struct bac
             break;
         /* A partition has no size until it is open. All are opened soon after the start. */
         if (!partition_is_open(p) && !atomic_load(&b->stopping))
-            (void)!partition_open(p, NULL); /* upkeep logs errors */
+            (void)partition_open(p, NULL); /* upkeep logs errors */
         out->partitions[out->partitions_count] =
             (struct backend_partition_usage){partition_start(p), partition_end(p), partition_size_bytes(p)};
         out->records +=

@@ -124,8 +124,7 @@ static bool watch_register(struct watch_state *state) {
     return ends;
 }
 
-void embedded_watch(struct backend *backend, struct backend_watch *w) {
-    (void)backend;
+void embedded_watch(struct backend *, struct backend_watch *w) {
     op_start(&w->op, watch_on_cancel);
     read_drop_records(w->read);
     size_t parts = (size_t)w->read->parts_count;

@@ -16,6 +16,6 @@
  * is_new  store a random id. Otherwise the derived one, which clients may have seen already
  * ST_UNAVAILABLE, ST_TIMED_OUT: the server does not answer; a later call may succeed
  */
-enum status cluster_id_find(const struct bridge *b, struct blocking *server, bool is_new, int64_t deadline_ms,
-                            char out[CLUSTER_ID_BYTES_MAX + 1]) MUST_USE;
+MUST_USE enum status cluster_id_find(const struct bridge *b, struct blocking *server, bool is_new,
+                                     int64_t deadline_ms, char out[CLUSTER_ID_BYTES_MAX + 1]);
 #endif

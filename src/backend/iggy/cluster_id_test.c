@@ -111,8 +111,7 @@ TEST(each_new_installation_has_its_own_id_without_a_dash) {
     }
 }
 
-static bool catch_up(void *user) {
-    (void)user;
+static bool catch_up(void *) {
     fake_mute(&rig.server, "cluster_id", 0, false);
     return true;
 }

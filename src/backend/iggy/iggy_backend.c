@@ -51,8 +51,7 @@
 #define CLOSE_WAIT_MS         5000 /* */
 
 /* Topics are created in the default stream, which is the first one of the topic map. */
-static uint32_t iggy_stream_id(struct backend *b) {
-    (void)b;
+static uint32_t iggy_stream_id(struct backend *) {
     return 0;
 }
 

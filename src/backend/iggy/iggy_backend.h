@@ -15,8 +15,8 @@
  * ST_LOGIN_REFUSED; ST_UNAVAILABLE; ST_TIMED_OUT; ST_REFUSED: the server's version; ST_INVALID: its certificate, or the topic map; ST_DENIED: the user may not
  * create the stream; ST_CANCELED: start_pause has ended the start; ST_NO_MEMORY
  */
-enum status iggy_backend_new(const struct iggy_backend_settings *settings, struct backend **out,
-                             char reason_out[512]) MUST_USE;
+MUST_USE enum status iggy_backend_new(const struct iggy_backend_settings *settings, struct backend **out,
+                                      char reason_out[512]);
 
 /* With the login and the topic map that the start has chosen. Valid as long as the backend. */
 const struct iggy_backend_settings *iggy_backend_chosen(const struct backend *b);
@@ -40,8 +40,8 @@ void iggy_backend_watch_stream(struct backend *b);
  * ST_REFUSED: the node id is in use, a permission is missing, or the list is unreadable; ST_TIMED_OUT;
  * ST_CANCELED; ST_INVALID: the listeners do not fit into a record; ST_NO_MEMORY
  */
-enum status iggy_backend_join(struct backend *b, const struct iggy_membership *membership,
-                              char reason_out[512]) MUST_USE;
+MUST_USE enum status iggy_backend_join(struct backend *b, const struct iggy_membership *membership,
+                                       char reason_out[512]);
 
 /* With has_cluster_log: whether that log was deleted, so the gateway needs a restart (G-63). Any thread. */
 bool iggy_backend_has_lost_log(struct backend *b);

@@ -81,9 +81,7 @@ void iggy_write_metrics(const struct backend *backend, const struct access_user 
                   below_start);
 }
 
-static void offsets_renew(struct bridge_loop *l, struct str name, int32_t partition) {
-    (void)name;
-    (void)partition;
+static void offsets_renew(struct bridge_loop *l, struct str, int32_t) {
     if (!l->stopping)
         topic_log_refresh(offsets_topic_log(l->bridge));
 }

@@ -287,8 +287,7 @@ static bool is_never(void) {
     return false;
 }
 
-static void ignore_move(struct coordination_events *events) {
-    (void)events;
+static void ignore_move(struct coordination_events *) {
 }
 
 static void attach(struct backend *b, struct turn *turn) {

@@ -12,5 +12,5 @@
  * Also sets b->stream_created_us.
  * Can replace the login and the topic map in b->settings by the literal ones (A-44).
  */
-enum status bridge_connect(struct bridge *b, char reason_out[512]) MUST_USE;
+MUST_USE enum status bridge_connect(struct bridge *b, char reason_out[512]);
 #endif

@@ -10,9 +10,8 @@ static struct {
     int32_t visits;
 } walked;
 
-static enum status row_copy(const struct log_rows *rows, size_t number, struct log_copies *out) {
+static enum status row_copy(const struct log_rows *, size_t number, struct log_copies *out) {
     static const uint8_t payload[ROW_BYTES - LOG_MESSAGE_OVERHEAD];
-    (void)rows;
     walked.visits++;
     if (walked.is_copied[number])
         return ST_OK;

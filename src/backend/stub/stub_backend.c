@@ -20,8 +20,7 @@ STUB_CALL(grow, ST_NOT_CONTROLLER)
 STUB_CALL(configure, ST_NOT_CONTROLLER)
 STUB_CALL(commit, ST_UNAVAILABLE)
 
-static void stub_topics(struct backend *b, struct backend_topics *t) {
-    (void)b;
+static void stub_topics(struct backend *, struct backend_topics *t) {
     t->topics = NULL;
     t->topics_count = 0;
     t->status = ST_OK;
@@ -31,16 +30,14 @@ static void stub_topics(struct backend *b, struct backend_topics *t) {
     stub_done(&t->op);
 }
 
-static void stub_append(struct backend *b, struct backend_append *a) {
-    (void)b;
+static void stub_append(struct backend *, struct backend_append *a) {
     for (int32_t i = 0; i < a->parts_count; i++)
         a->parts[i].base_offset = a->parts[i].start_offset = a->parts[i].append_ms = -1;
     PARTS_FAIL(a, ST_UNAVAILABLE);
     stub_done(&a->op);
 }
 
-static void stub_read(struct backend *b, struct backend_read *r) {
-    (void)b;
+static void stub_read(struct backend *, struct backend_read *r) {
     r->bytes = 0;
     for (int32_t i = 0; i < r->parts_count; i++) {
         r->parts[i].records_count = 0;
@@ -51,41 +48,34 @@ static void stub_read(struct backend *b, struct backend_read *r) {
     stub_done(&r->op);
 }
 
-static void stub_read_release(struct backend *b, struct backend_read *r) {
-    (void)b;
-    (void)r;
+static void stub_read_release(struct backend *, struct backend_read *) {
 }
 
-static void stub_watch(struct backend *b, struct backend_watch *w) {
-    (void)b;
+static void stub_watch(struct backend *, struct backend_watch *w) {
     op_start(&w->op, NULL);
     op_complete(&w->op, ST_TIMED_OUT);
 }
 
-static void stub_offsets(struct backend *b, struct backend_offsets *o) {
-    (void)b;
+static void stub_offsets(struct backend *, struct backend_offsets *o) {
     for (int32_t i = 0; i < o->parts_count; i++)
         o->parts[i].offset = -1;
     PARTS_FAIL(o, ST_UNAVAILABLE);
     stub_done(&o->op);
 }
 
-static void stub_producers(struct backend *b, struct backend_producers *p) {
-    (void)b;
+static void stub_producers(struct backend *, struct backend_producers *p) {
     PARTS_FAIL(p, ST_NOT_FOUND);
     stub_done(&p->op);
 }
 
-static void stub_trim(struct backend *b, struct backend_trim *t) {
-    (void)b;
+static void stub_trim(struct backend *, struct backend_trim *t) {
     for (int32_t i = 0; i < t->parts_count; i++)
         t->parts[i].start_offset = -1;
     PARTS_FAIL(t, ST_UNAVAILABLE);
     stub_done(&t->op);
 }
 
-static void stub_committed(struct backend *b, struct backend_committed *c) {
-    (void)b;
+static void stub_committed(struct backend *, struct backend_committed *c) {
     c->status = ST_UNAVAILABLE;
     for (int32_t i = 0; i < c->parts_count; i++)
         c->parts[i].offset = -1;
@@ -93,23 +83,20 @@ static void stub_committed(struct backend *b, struct backend_committed *c) {
     stub_done(&c->op);
 }
 
-static void stub_groups(struct backend *b, struct backend_groups *g) {
-    (void)b;
+static void stub_groups(struct backend *, struct backend_groups *g) {
     g->groups = NULL;
     g->groups_count = 0;
     g->status = ST_UNAVAILABLE;
     stub_done(&g->op);
 }
 
-static void stub_check(struct backend *b, struct backend_check *c) {
-    (void)b;
+static void stub_check(struct backend *, struct backend_check *c) {
     c->summary = NULL;
     c->problem[0] = '\0';
     stub_done(&c->op);
 }
 
-static void stub_usage(struct backend *b, struct backend_usage *u) {
-    (void)b;
+static void stub_usage(struct backend *, struct backend_usage *u) {
     u->status = ST_OK;
     u->place = STR("none");
     u->topics_count = 0;

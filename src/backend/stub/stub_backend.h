@@ -4,6 +4,6 @@
 
 #include "backend/backend.h"
 
-enum status stub_backend_new(struct backend **out) MUST_USE;
+MUST_USE enum status stub_backend_new(struct backend **out);
 void stub_backend_free(struct backend *b); /* takes NULL */
 #endif

@@ -25,8 +25,7 @@ static void rig_on_done(struct op *op) {
     sem_post(&rig.ended);
 }
 
-static void rig_on_begin(struct op *op) {
-    (void)op;
+static void rig_on_begin(struct op *) {
     rig.start(rig_on_done);
     rig.returned = true;
 }

@@ -34,16 +34,14 @@ static struct {
 /* ---- on the threads of the library ---- */
 
 /* The library hides its TLS sessions, but OpenSSL reports each new one. A thread has one at a time. */
-static _Thread_local SSL *thread_tls;
+static thread_local SSL *thread_tls;
 
-static void on_new_tls(void *tls, void *data, CRYPTO_EX_DATA *all, int index, long number, void *argument) {
-    (void)data, (void)all, (void)index, (void)number, (void)argument;
+static void on_new_tls(void *tls, void *, CRYPTO_EX_DATA *, int, long, void *) {
     thread_tls = tls;
 }
 
-static rd_kafka_resp_err_t on_request(rd_kafka_t *client, int fd, const char *broker, int32_t broker_id,
-                                      int16_t api, int16_t version, int32_t id, size_t bytes, void *opaque) {
-    (void)client, (void)broker, (void)broker_id, (void)version, (void)id, (void)bytes, (void)opaque;
+static rd_kafka_resp_err_t on_request(rd_kafka_t *, int fd, const char *, int32_t, int16_t api, int16_t,
+                                      int32_t, size_t, void *) {
     enum link_state wanted = LINK_WANTED;
     if (api != API_METADATA || !atomic_compare_exchange_strong(&the_link.state, &wanted, LINK_CLAIMED))
         return RD_KAFKA_RESP_ERR_NO_ERROR;
@@ -60,9 +58,8 @@ static rd_kafka_resp_err_t on_request(rd_kafka_t *client, int fd, const char *br
 /* ---- on the main thread ---- */
 
 /* NOLINTNEXTLINE(readability-non-const-parameter): the library's type */
-static rd_kafka_resp_err_t on_client(rd_kafka_t *client, const rd_kafka_conf_t *conf, void *opaque,
-                                     char *reason, size_t reason_bytes) {
-    (void)conf, (void)reason, (void)reason_bytes;
+static rd_kafka_resp_err_t on_client(rd_kafka_t *client, const rd_kafka_conf_t *, void *opaque, char *,
+                                     size_t) {
     return rd_kafka_interceptor_add_on_request_sent(client, "link", on_request, opaque);
 }
 

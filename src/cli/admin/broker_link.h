@@ -19,9 +19,9 @@ void broker_link_start(const struct import_side *side, const char *address);
  * False: the deadline has passed, or the login is refused. The side has the reason. A further call continues
  * the attempt.
  */
-bool broker_link_wait(struct import_side *side, int64_t deadline_ms) MUST_USE;
+MUST_USE bool broker_link_wait(struct import_side *side, int64_t deadline_ms);
 
 /* Sends or receives exactly size_bytes. Returns NULL, or the reason after which the link is unusable. */
-const char *broker_link_send(const void *data, size_t size_bytes, int64_t deadline_ms) MUST_USE;
-const char *broker_link_receive(void *out, size_t size_bytes, int64_t deadline_ms) MUST_USE;
+MUST_USE const char *broker_link_send(const void *data, size_t size_bytes, int64_t deadline_ms);
+MUST_USE const char *broker_link_receive(void *out, size_t size_bytes, int64_t deadline_ms);
 #endif

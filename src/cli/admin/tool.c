@@ -44,7 +44,7 @@ int64_t tool_number(struct admin_tool *t, enum admin_option option, int64_t min,
 
 /* ---- the connection ---- */
 
-__attribute__((noreturn)) static void give_up(struct admin_tool *t) {
+[[noreturn]] static void give_up(struct admin_tool *t) {
     rd_kafka_poll(side_client(&t->side, SIDE_PEEKER), 0);
     const char *reason = t->side.last_reason[0] ? t->side.last_reason : "timed out";
 

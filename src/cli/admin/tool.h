@@ -32,7 +32,7 @@ struct admin_tool {
 void tool_init(struct admin_tool *t, char **words, const char *error_prefix);
 
 /* Prints a mistake in the command line, and ends the process with 2. */
-void tool_refuse(const struct admin_tool *t, const char *mistake) __attribute__((noreturn));
+[[noreturn]] void tool_refuse(const struct admin_tool *t, const char *mistake);
 
 /* The value of an option, or `absent`. Refuses a value outside min to max. */
 int64_t tool_number(struct admin_tool *t, enum admin_option option, int64_t min, int64_t max, int64_t absent);

@@ -54,8 +54,8 @@ enum cert_store_form cert_store_form_of(struct bytes content);
  * store gives its first private key with the chain. Only a key from PEM stays encrypted.
  * Loads OpenSSL's legacy provider meanwhile, so no other thread may use OpenSSL.
  */
-enum cert_store_outcome cert_store_read(struct arena *a, const struct cert_store *store,
-                                        struct cert_store_pem *out) MUST_USE;
+MUST_USE enum cert_store_outcome cert_store_read(struct arena *a, const struct cert_store *store,
+                                                 struct cert_store_pem *out);
 
 /*
  * The blocks of a terminated text in PEM, with the line breaks that OpenSSL needs. Java also accepts blocks

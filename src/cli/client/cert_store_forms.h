@@ -7,12 +7,12 @@
 #include "cli/client/cert_store.h"
 
 /* A trust store in JKS or JCEKS. */
-enum cert_store_outcome cert_store_read_jks(const struct cert_store *store, BIO *pem) MUST_USE;
+MUST_USE enum cert_store_outcome cert_store_read_jks(const struct cert_store *store, BIO *pem);
 
 /* A trust store or a key store. */
-enum cert_store_outcome cert_store_read_pkcs12(const struct cert_store *store, BIO *pem,
-                                               bool *has_further_keys_out) MUST_USE;
+MUST_USE enum cert_store_outcome cert_store_read_pkcs12(const struct cert_store *store, BIO *pem,
+                                                        bool *has_further_keys_out);
 
 /* Appends a trust anchor. Without the mark that this adds, OpenSSL accepts only a self-signed one. */
-bool cert_store_write_anchor(X509 *certificate, BIO *pem) MUST_USE;
+MUST_USE bool cert_store_write_anchor(X509 *certificate, BIO *pem);
 #endif

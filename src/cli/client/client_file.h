@@ -10,5 +10,5 @@
  * path is NULL if side->overrides are the only properties. Converted stores are files in memory, which stay
  * open until the process ends. Call it before any client exists. False: an error has been printed.
  */
-bool client_file_read(struct arena *a, struct import_side *side, const char *path) MUST_USE;
+MUST_USE bool client_file_read(struct arena *a, struct import_side *side, const char *path);
 #endif

@@ -31,8 +31,8 @@ struct client_properties {
  * ssl.keystore keep their names: the caller opens these stores.
  * Returns NULL, or what to change in the file. Of a value, that text has at most the name of a variable.
  */
-const char *properties_read(struct arena *a, const struct properties_context *context, struct str text,
-                            struct client_properties *out) MUST_USE;
+MUST_USE const char *properties_read(struct arena *a, const struct properties_context *context,
+                                     struct str text, struct client_properties *out);
 
 /* Whether the key is set and its value, which is terminated, has the part. Case is ignored. */
 bool properties_value_has(struct setting_list list, const char *key, const char *part);

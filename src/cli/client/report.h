@@ -16,7 +16,7 @@ void report_note(const char *format, ...) REPORT_FORMAT;
 void report_error(const char *format, ...) REPORT_FORMAT;
 
 /* Prints an error and ends the process with 1. That is as safe as a kill, which a run survives anywhere. */
-void report_fatal(const char *format, ...) REPORT_FORMAT __attribute__((noreturn));
+[[noreturn]] void report_fatal(const char *format, ...) REPORT_FORMAT;
 
 /*
  * From now on, a line ends before its first sentence or clause that names an option, unless it begins with that

@@ -110,27 +110,24 @@ void side_take_error(struct import_side *s, rd_kafka_resp_err_t error, const cha
         (error == RD_KAFKA_RESP_ERR__AUTHENTICATION && !is_cut) || is_about_certificate(reason);
 }
 
-static void on_error(rd_kafka_t *client, int error, const char *reason, void *opaque) {
-    (void)client;
+static void on_error(rd_kafka_t *, int error, const char *reason, void *opaque) {
     side_take_error(opaque, (rd_kafka_resp_err_t)error, reason);
 }
 
 /* Produce requests in flight. The library has a thread for each broker. */
-static _Thread_local int64_t broker_open_count;
+static thread_local int64_t broker_open_count;
 
-static rd_kafka_resp_err_t on_request(rd_kafka_t *client, int fd, const char *broker, int32_t broker_id,
-                                      int16_t api, int16_t version, int32_t id, size_t bytes, void *opaque) {
-    (void)client, (void)fd, (void)broker, (void)broker_id, (void)version, (void)id, (void)bytes;
+static rd_kafka_resp_err_t on_request(rd_kafka_t *, int, const char *, int32_t, int16_t api, int16_t, int32_t,
+                                      size_t, void *opaque) {
     broker_open_count += api == API_PRODUCE;
     ((struct import_side *)opaque)->open_count += api == API_PRODUCE;
     return RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
 /* Also for a request that has failed, or was never sent. */
-static rd_kafka_resp_err_t on_response(rd_kafka_t *client, int fd, const char *broker, int32_t broker_id,
-                                       int16_t api, int16_t version, int32_t id, size_t bytes,
-                                       int64_t round_trip_us, rd_kafka_resp_err_t error, void *opaque) {
-    (void)client, (void)fd, (void)broker, (void)broker_id, (void)version, (void)id, (void)bytes;
+static rd_kafka_resp_err_t on_response(rd_kafka_t *, int, const char *, int32_t, int16_t api, int16_t,
+                                       int32_t, size_t, int64_t round_trip_us, rd_kafka_resp_err_t error,
+                                       void *opaque) {
     struct import_side *s = opaque;
     if (api != API_PRODUCE)
         return RD_KAFKA_RESP_ERR_NO_ERROR;
@@ -146,9 +143,7 @@ static rd_kafka_resp_err_t on_response(rd_kafka_t *client, int fd, const char *b
 }
 
 /* NOLINTNEXTLINE(readability-non-const-parameter): the library's type */
-static rd_kafka_resp_err_t on_writer(rd_kafka_t *client, const rd_kafka_conf_t *conf, void *s, char *reason,
-                                     size_t reason_bytes) {
-    (void)conf, (void)reason, (void)reason_bytes;
+static rd_kafka_resp_err_t on_writer(rd_kafka_t *client, const rd_kafka_conf_t *, void *s, char *, size_t) {
     rd_kafka_interceptor_add_on_request_sent(client, "import", on_request, s);
     return rd_kafka_interceptor_add_on_response_received(client, "import", on_response, s);
 }

@@ -11,5 +11,5 @@ enum compare_purpose {
 };
 
 /* Stops each partition at its first difference, and reports that. No target may be longer than its map. */
-bool compare_records(struct import_run *r, enum compare_purpose purpose) MUST_USE;
+MUST_USE bool compare_records(struct import_run *r, enum compare_purpose purpose);
 #endif

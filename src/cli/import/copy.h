@@ -8,5 +8,5 @@
  * Copies each partition up to the source's end that the run has seen, and returns when the target has
  * acknowledged all. Each partition's map must end where its target ends.
  */
-bool copy_records(struct import_run *r) MUST_USE;
+MUST_USE bool copy_records(struct import_run *r);
 #endif

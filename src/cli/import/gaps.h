@@ -8,7 +8,7 @@
  * Stops the partitions in which the target has deleted records that the source has, unless they had expired
  * or --accept-gaps names the topic. Only a comparison can judge a compacted partition: it gets `deleted_from`.
  */
-bool gaps_check_target(struct import_run *r) MUST_USE;
+MUST_USE bool gaps_check_target(struct import_run *r);
 
 /* Whether --accept-gaps names the partition's topic. A copy then records the gap. A comparison accepts none. */
 bool gaps_accept(struct import_run *r, const struct import_part *p, struct accepted_span gap);
@@ -23,7 +23,7 @@ bool gaps_accept_on_target(struct import_run *r, struct import_part *p, int64_t 
 void gaps_check_source(struct import_run *r);
 
 /* Sets `expired_below`, by the record of the target that each partition's slowest group reads next. */
-bool gaps_find_expired(struct import_run *r) MUST_USE;
+MUST_USE bool gaps_find_expired(struct import_run *r);
 
 /* Gives the rows all that this run and earlier ones have accepted. */
 void gaps_list_accepted(struct import_run *r);

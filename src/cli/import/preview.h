@@ -5,5 +5,5 @@
 #include "cli/import/run.h"
 
 /* Sets each topic's estimate from samples, and notes what a run would not copy. */
-bool preview_estimate(struct import_run *r) MUST_USE;
+MUST_USE bool preview_estimate(struct import_run *r);
 #endif

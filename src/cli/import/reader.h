@@ -46,8 +46,8 @@ void span_reader_free(struct span_reader *reader);
 typedef void span_record_fn(const struct read_event *record);
 
 /* Reads all spans with one call. on_record borrows the message. False: the run has ended. */
-bool spans_read(struct import_run *r, struct import_side *side, const struct read_span *spans, int32_t count,
-                span_record_fn *on_record) MUST_USE;
+MUST_USE bool spans_read(struct import_run *r, struct import_side *side, const struct read_span *spans,
+                         int32_t count, span_record_fn *on_record);
 
 /* The size counts key, value, headers, and their lengths at the most. */
 struct record_shape message_shape(const rd_kafka_message_t *message, const rd_kafka_headers_t *headers);

@@ -8,5 +8,5 @@
  * Reads the ends of both sides, and stops the partitions that do not fit their maps. If the run writes,
  * each other map then ends where its target ends.
  */
-bool resume_partitions(struct import_run *r) MUST_USE;
+MUST_USE bool resume_partitions(struct import_run *r);
 #endif

@@ -9,13 +9,13 @@
 #include "cli/import/reader.h"
 
 /* Sets the sizes of topics with a limit on either side. Reads copied records that no run has counted. */
-bool retention_measure(struct import_run *r) MUST_USE;
+MUST_USE bool retention_measure(struct import_run *r);
 
 /* Counts a record or the end of a span, before it is sent. Each offset counts once. */
 void retention_count(struct import_run *r, const struct read_event *event);
 
 /* Saves the partition's size, and raises the topic's retention.bytes if its records would not fit. */
-bool retention_make_room(struct import_run *r, struct import_part *p) MUST_USE;
+MUST_USE bool retention_make_room(struct import_run *r, struct import_part *p);
 
 /* Names the limits that this run has raised. */
 void retention_note_raised(const struct import_run *r);

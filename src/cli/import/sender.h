@@ -29,10 +29,10 @@ void sender_init(struct record_sender *s, struct import_run *r);
 void sender_release(struct record_sender *s);
 
 /* Comes before the records of a wave are planned. False, as for the next function: the run has ended. */
-bool sender_enter_wave(struct record_sender *s, int32_t wave) MUST_USE;
+MUST_USE bool sender_enter_wave(struct record_sender *s, int32_t wave);
 
 /* Waits until few enough bytes are unconfirmed for one more chunk. */
-bool sender_await_room(struct record_sender *s) MUST_USE;
+MUST_USE bool sender_await_room(struct record_sender *s);
 
 /* Copies the record, with the time of its shape, and takes the message's headers. */
 void sender_send(struct record_sender *s, const struct read_event *e);

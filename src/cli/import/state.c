@@ -56,7 +56,7 @@ struct import_state {
     sqlite3_stmt *row; /* of the last query, if it had one */
 };
 
-__attribute__((noreturn)) static void give_up(const struct import_state *s) {
+[[noreturn]] static void give_up(const struct import_state *s) {
     report_fatal("the state file %s: %s. No record is lost; run the command again when that is fixed",
                  s->path, sqlite3_errmsg(s->db));
 }

@@ -27,7 +27,7 @@ enum state_access {
 };
 
 /* Returns NULL, or why the file cannot be used: a static text. The state borrows path. */
-const char *state_open(const char *path, enum state_access access, struct import_state **out) MUST_USE;
+MUST_USE const char *state_open(const char *path, enum state_access access, struct import_state **out);
 
 /* Drops changes that are not committed. Takes NULL. */
 void state_close(struct import_state *s);

@@ -5,7 +5,7 @@
 #include "cli/import/run.h"
 
 /* Connects, checks that the state file belongs to these clusters, and lists topics and partitions. */
-bool survey_topics(struct import_run *r) MUST_USE;
+MUST_USE bool survey_topics(struct import_run *r);
 
 /* NULL: the run does not have it. */
 struct import_part *survey_find_part(const struct import_run *r, const char *topic, int32_t index);
@@ -23,9 +23,9 @@ enum survey_question { ASK_START, ASK_END, ASK_OPEN_END, ASK_LATER_END, ASK_UNEX
  * Sets that offset of these partitions on one side. Leaves out those that are stopped, and those that the
  * target lacks. Defers those that stay without a leader.
  */
-bool survey_offsets(struct import_run *r, struct import_side *side, enum survey_question question,
-                    struct import_part *parts, int32_t count) MUST_USE;
+MUST_USE bool survey_offsets(struct import_run *r, struct import_side *side, enum survey_question question,
+                             struct import_part *parts, int32_t count);
 
 /* ASK_START on both sides. */
-bool survey_starts(struct import_run *r, struct import_part *parts, int32_t count) MUST_USE;
+MUST_USE bool survey_starts(struct import_run *r, struct import_part *parts, int32_t count);
 #endif

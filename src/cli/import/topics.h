@@ -5,22 +5,22 @@
 #include "cli/import/run.h"
 
 /* Reads the settings of both sides. */
-bool topics_describe(struct import_run *r) MUST_USE;
+MUST_USE bool topics_describe(struct import_run *r);
 
 /*
  * Creates missing topics and partitions, and passes on the source's settings if they have changed since the
  * last run. A setting that the target refuses is left out with a note. A dry run only asks and notes.
  */
-bool topics_prepare(struct import_run *r) MUST_USE;
+MUST_USE bool topics_prepare(struct import_run *r);
 
 /*
  * Puts aside the settings that disturb a copy, and returns when all brokers have that change. The state file
  * gets the topics' own settings first. A topic that the target does not let this user change is stopped.
  */
-bool topics_open(struct import_run *r, struct import_topic **topics, int32_t count) MUST_USE;
+MUST_USE bool topics_open(struct import_run *r, struct import_topic **topics, int32_t count);
 
 /* Sets a topic's retention.bytes on the target. A topic that the target does not let this user change is stopped. */
-bool topics_raise_limit(struct import_run *r, struct import_topic *t, int64_t limit_bytes) MUST_USE;
+MUST_USE bool topics_raise_limit(struct import_run *r, struct import_topic *t, int64_t limit_bytes);
 
 /* After the last run: gives every opened topic its own settings again, also those of earlier processes. */
 void topics_restore(struct import_run *r);

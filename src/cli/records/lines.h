@@ -47,7 +47,7 @@ struct line_record {
 };
 
 /* Checks the headers too. Returns NULL, or a constant text that says what the line lacks. */
-const char *line_parse(const struct line_form *form, struct str line, struct line_record *out) MUST_USE;
+MUST_USE const char *line_parse(const struct line_form *form, struct str line, struct line_record *out);
 
 /* Takes the first header from line_record.headers. False: no more. *value_out can be null. */
 bool line_next_header(const struct line_form *form, struct str *headers, struct str *name_out,

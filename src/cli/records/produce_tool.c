@@ -188,8 +188,7 @@ static void fail_line(struct produce_tool *p, int64_t number, rd_kafka_resp_err_
                 : record_client_advice(&p->client, error, "Check the broker's log, and send it again"));
 }
 
-static void on_delivery(rd_kafka_t *kafka, const rd_kafka_message_t *message, void *opaque) {
-    (void)kafka;
+static void on_delivery(rd_kafka_t *, const rd_kafka_message_t *message, void *opaque) {
     if (message->err)
         fail_line(opaque, (intptr_t)message->_private, message->err,
                   !side_error_is_final(message->err) &&

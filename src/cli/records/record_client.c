@@ -101,8 +101,7 @@ static struct backend_setting split_property(struct admin_tool *t, enum admin_op
     return (struct backend_setting){str_of(TOOL_TEXT(t, "%.*s", (int)(sign - text), text)), str_of(sign + 1)};
 }
 
-__attribute__((noreturn)) static void refuse_key(struct admin_tool *t, enum admin_option option,
-                                                 struct str key) {
+[[noreturn]] static void refuse_key(struct admin_tool *t, enum admin_option option, struct str key) {
     tool_refuse(t, TOOL_TEXT(t, "%s %s is not supported", admin_option_name(option), key.ptr));
 }
 
@@ -204,8 +203,7 @@ static void apply_key(struct record_client *c, const struct client_key *key) {
 
 /* ---- the client ---- */
 
-static void on_error(rd_kafka_t *kafka, int error, const char *reason, void *opaque) {
-    (void)kafka;
+static void on_error(rd_kafka_t *, int error, const char *reason, void *opaque) {
     struct import_side *side = &((struct record_client *)opaque)->tool.side;
     side_take_error(side, (rd_kafka_resp_err_t)error, reason);
 

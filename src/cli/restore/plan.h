@@ -65,10 +65,10 @@ int64_t plan_restored_offset(const struct restore_plan *p, const struct group_po
 /* ---- checks.c ---- */
 
 /* Prints an error for each reason why the restore would fail. Changes nothing. False: there is one. */
-bool plan_check(struct restore_plan *p) MUST_USE;
+MUST_USE bool plan_check(struct restore_plan *p);
 
 /* The same for the moment before the deletion. */
-bool plan_check_again(struct restore_plan *p) MUST_USE;
+MUST_USE bool plan_check_again(struct restore_plan *p);
 
 /* ---- print.c ---- */
 

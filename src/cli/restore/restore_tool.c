@@ -114,8 +114,7 @@ static bool recreate_topic(struct restore_plan *p) {
 }
 
 /* Ctrl-C arrives twice, from the terminal and from the parent. That process handles a second Ctrl-C. */
-static void on_signal(int number) {
-    (void)number;
+static void on_signal(int) {
     import_is_interrupted = 1;
 }
 

@@ -31,8 +31,8 @@ struct container {
 /* ---- container.c: texts and variables ---- */
 
 /* Gives the plan a copy of the environment. ST_NO_MEMORY */
-enum status container_init(struct container *c, const struct image_call *call,
-                           struct image_plan *plan) MUST_USE;
+MUST_USE enum status container_init(struct container *c, const struct image_call *call,
+                                    struct image_plan *plan);
 
 /* Takes a result of arena_text or arena_printf. */
 const char *container_text(struct container *c, struct str allocated);

@@ -44,6 +44,6 @@ struct image_plan {
  * that could be a secret. plan_out->environment is set after an error too.
  * config_out  NULL: the caller needs only the environment
  */
-enum status image_decide(const struct image_call *call, struct image_plan *plan_out,
-                         struct config *config_out, struct config_report *report) MUST_USE;
+MUST_USE enum status image_decide(const struct image_call *call, struct image_plan *plan_out,
+                                  struct config *config_out, struct config_report *report);
 #endif

@@ -195,7 +195,7 @@ enum routing_result {
 };
 
 /* False: not now, ask again soon. After true, report the result with routing_on_attempt. */
-bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t now_ms) MUST_USE;
+MUST_USE bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t now_ms);
 void routing_on_attempt(struct routing *r, const struct routing_attempt *a, enum routing_result result,
                         int64_t now_ms);
 
@@ -206,7 +206,7 @@ void routing_on_disconnect(struct routing *r, int32_t node);
  * The attempt has made a new session with protocol 0.12, as this operation on metadata. True: the server has
  * lost operations, so all routes are gone and `history` is a new one.
  */
-bool routing_on_login(struct routing *r, const struct routing_attempt *a, uint64_t commit) MUST_USE;
+MUST_USE bool routing_on_login(struct routing *r, const struct routing_attempt *a, uint64_t commit);
 
 /*
  * A change of metadata was stored as this operation, so a later login notices its loss.
@@ -318,14 +318,14 @@ struct routing_step routing_next(struct routing *r, struct routing_call *c, uint
  * code       Iggy's error code, or 0
  * committed  the response is the result of the execution, so it also decides about earlier tries
  */
-bool routing_on_answer(struct routing *r, struct routing_call *c, uint32_t code, bool committed,
-                       int64_t now_ms) MUST_USE;
+MUST_USE bool routing_on_answer(struct routing *r, struct routing_call *c, uint32_t code, bool committed,
+                                int64_t now_ms);
 /* The response to ROUTING_PROBE. */
-bool routing_on_probe(struct routing *r, struct routing_call *c, uint32_t code, int64_t now_ms) MUST_USE;
+MUST_USE bool routing_on_probe(struct routing *r, struct routing_call *c, uint32_t code, int64_t now_ms);
 /* The call was sent, and its connection has ended. */
-bool routing_on_loss(struct routing *r, struct routing_call *c, int64_t now_ms) MUST_USE;
+MUST_USE bool routing_on_loss(struct routing *r, struct routing_call *c, int64_t now_ms);
 /* code 0: no usable response. */
-bool routing_on_ask_failed(struct routing *r, struct routing_call *c, uint32_t code, int64_t now_ms) MUST_USE;
+MUST_USE bool routing_on_ask_failed(struct routing *r, struct routing_call *c, uint32_t code, int64_t now_ms);
 
 /* After ROUTING_CONFIRM; the call continues. res NULL: it has no route; code 0: nor an error. */
 void routing_on_confirmation(struct routing *r, struct routing_call *c, uint32_t code,
@@ -346,8 +346,8 @@ enum routing_verdict {
 };
 
 /* Ask from the call's deadline on, or from ROUTING_ELECTION_MS after it was sent (G-23). */
-enum routing_verdict routing_on_overdue(struct routing *r, const struct routing_call *c,
-                                        const struct routing_wait *w, int64_t now_ms) MUST_USE;
+MUST_USE enum routing_verdict routing_on_overdue(struct routing *r, const struct routing_call *c,
+                                                 const struct routing_wait *w, int64_t now_ms);
 
 /* Whether routing_on_stall applies to this step of the call. */
 bool routing_may_stall(const struct routing *r, const struct routing_call *c, enum routing_action action);
@@ -359,8 +359,8 @@ struct routing_stall {
 };
 
 /* The node's kernel has the call, which has no response. Ask every ROUTING_STALL_CHECK_MS (G-73). */
-struct routing_stall routing_on_stall(struct routing *r, const struct routing_call *c, int64_t sent_ms,
-                                      int64_t now_ms) MUST_USE;
+MUST_USE struct routing_stall routing_on_stall(struct routing *r, const struct routing_call *c,
+                                               int64_t sent_ms, int64_t now_ms);
 
 /* Takes the route only if its view is higher than the known one. */
 void routing_on_witness(struct routing *r, uint64_t key, const struct iggy_get_partition_route_res *res,

@@ -16,9 +16,8 @@ void command_get_group(struct command *cmd) {
         command_answer(cmd, code, &answer);
 }
 
-static bool group_entry(struct command *cmd, const void *item, struct page_entry *out) {
+static bool group_entry(struct command *, const void *item, struct page_entry *out) {
     const struct iggy_group *g = item;
-    (void)cmd;
     *out = (struct page_entry){.id = g->id, .name = g->name};
     return true;
 }

@@ -196,7 +196,7 @@ static void commit_in_pool(struct work *w) {
             continue;
         offset.partition = (int32_t)part->partition_id;
         offset.offset = (int64_t)part->cut.offset - 1;
-        (void)!store_offset_advance(cmd->server->settings.store, &offset);
+        (void)store_offset_advance(cmd->server->settings.store, &offset);
     }
     loop_post(&p->committed);
 }

@@ -89,8 +89,7 @@ void command_get_topics(struct command *cmd) {
     topics_release(topics, count);
 }
 
-static bool partition_entry(struct command *cmd, const void *item, struct page_entry *out) {
-    (void)cmd;
+static bool partition_entry(struct command *, const void *item, struct page_entry *out) {
     *out = (struct page_entry){.id = ((const struct iggy_partition *)item)->id};
     return true;
 }

@@ -59,9 +59,8 @@ void command_get_user(struct command *cmd) {
     command_answer(cmd, code, &answer);
 }
 
-static bool user_entry(struct command *cmd, const void *item, struct page_entry *out) {
+static bool user_entry(struct command *, const void *item, struct page_entry *out) {
     const struct iggy_user *u = item;
-    (void)cmd;
     *out = (struct page_entry){.id = u->id, .created_us = u->created_at_us, .name = u->username};
     return true;
 }

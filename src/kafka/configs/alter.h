@@ -40,14 +40,14 @@ struct alter {
 };
 
 /* NULL: the request has been closed. */
-struct alter *alter_new(struct request *r, int32_t resources_count) MUST_USE;
+MUST_USE struct alter *alter_new(struct request *r, int32_t resources_count);
 
 /* Sets resource i, with room for its entries. NULL: the request has been closed. */
-struct config_edit *alter_add(struct alter *a, int32_t i, int8_t type, struct str name,
-                              int32_t entries_count) MUST_USE;
+MUST_USE struct config_edit *alter_add(struct alter *a, int32_t i, int8_t type, struct str name,
+                                       int32_t entries_count);
 
 /* The resources of the response. NULL: the request has been closed. */
-struct alter_configs_res_resource *alter_outcomes(const struct alter *a) MUST_USE;
+MUST_USE struct alter_configs_res_resource *alter_outcomes(const struct alter *a);
 
 /* The caller has filled in the resources and called op_init. If the request must be closed, op never completes. */
 void alter_start(struct alter *a);

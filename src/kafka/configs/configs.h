@@ -48,12 +48,12 @@ static inline enum status config_refuse_text(struct str *problem_out, struct str
 #define config_refuse(a, problem_out, ...) config_refuse_text((problem_out), arena_printf((a), __VA_ARGS__))
 
 /* Reads an INT of at least 1. The key must be terminated. ST_INVALID: problem_out says why; ST_NO_MEMORY. */
-enum status config_int_parse(struct arena *a, const struct backend_setting *from, int32_t *out,
-                             struct str *problem_out) MUST_USE;
+MUST_USE enum status config_int_parse(struct arena *a, const struct backend_setting *from, int32_t *out,
+                                      struct str *problem_out);
 
 /* The same check for a LONG of at least 0. */
-enum status config_rate_check(struct arena *a, const struct backend_setting *from,
-                              struct str *problem_out) MUST_USE;
+MUST_USE enum status config_rate_check(struct arena *a, const struct backend_setting *from,
+                                       struct str *problem_out);
 
 /* The number of topic settings, and the index of one of them in name order; -1: it does not exist. */
 int32_t topic_configs_count(void);
@@ -63,12 +63,13 @@ int32_t topic_config_find(struct str name);
 struct str topic_default_name(struct str name);
 
 /* Checks a default for the topic setting with this index. Key and statuses as config_int_parse. */
-enum status topic_default_check(const struct kafka_settings *settings, struct arena *a, int32_t index,
-                                const struct backend_setting *from, struct str *problem_out) MUST_USE;
+MUST_USE enum status topic_default_check(const struct kafka_settings *settings, struct arena *a,
+                                         int32_t index, const struct backend_setting *from,
+                                         struct str *problem_out);
 
 /* All settings of a topic, in name order: out has room for topic_configs_count(). ST_NO_MEMORY. */
-enum status topic_configs_show(const struct kafka *k, struct arena *a, struct setting_list stored,
-                               const struct backend_topic *topic, struct config_entry *out) MUST_USE;
+MUST_USE enum status topic_configs_show(const struct kafka *k, struct arena *a, struct setting_list stored,
+                                        const struct backend_topic *topic, struct config_entry *out);
 
 /*
  * Checks settings for a topic (D6-3). If a key is there twice, the last one counts.
@@ -76,10 +77,10 @@ enum status topic_configs_show(const struct kafka *k, struct arena *a, struct se
  * problem_out  with ST_INVALID: what is wrong with the first bad setting
  * ST_INVALID: unknown key, or a value that is not valid or not accepted; ST_NO_MEMORY
  */
-enum status topic_configs_check(const struct kafka_settings *settings, struct arena *a,
-                                const struct backend_setting *wanted, int32_t wanted_count,
-                                struct backend_setting *out, int32_t *out_count,
-                                struct str *problem_out) MUST_USE;
+MUST_USE enum status topic_configs_check(const struct kafka_settings *settings, struct arena *a,
+                                         const struct backend_setting *wanted, int32_t wanted_count,
+                                         struct backend_setting *out, int32_t *out_count,
+                                         struct str *problem_out);
 
 /* The feature for whose lack topic_configs_check refuses this setting; otherwise MISSING_NOTHING. */
 enum missing_feature topic_config_missing(const struct kafka_settings *settings, struct arena *a,
@@ -109,21 +110,21 @@ struct config_edits {
  * out  in name order; room for topic_configs_count()
  * Others as topic_configs_check.
  */
-enum status topic_configs_change(const struct kafka_settings *settings, struct arena *a,
-                                 const struct config_entry *now, const struct config_edits *edits,
-                                 struct backend_change *out, int32_t *out_count,
-                                 struct str *problem_out) MUST_USE;
+MUST_USE enum status topic_configs_change(const struct kafka_settings *settings, struct arena *a,
+                                          const struct config_entry *now, const struct config_edits *edits,
+                                          struct backend_change *out, int32_t *out_count,
+                                          struct str *problem_out);
 
 /* Refuses CONFIG_APPEND and CONFIG_SUBTRACT for a setting that is not a list. */
-enum status config_refuse_list(struct arena *a, const struct config_edit *edit,
-                               struct str *problem_out) MUST_USE;
+MUST_USE enum status config_refuse_list(struct arena *a, const struct config_edit *edit,
+                                        struct str *problem_out);
 
 /* A list after CONFIG_APPEND or CONFIG_SUBTRACT. ST_INVALID: too long, see problem_out; ST_NO_MEMORY. */
-enum status config_list_edit(struct arena *a, struct str old, const struct config_edit *edit, struct str *out,
-                             struct str *problem_out) MUST_USE;
+MUST_USE enum status config_list_edit(struct arena *a, struct str old, const struct config_edit *edit,
+                                      struct str *out, struct str *problem_out);
 
 /* The read-only settings of this server; defaults.h has the others, and explains listed_acls. ST_NO_MEMORY. */
-enum status server_configs_show(const struct kafka *k, const struct kafka_listener *listener,
-                                const char *listed_acls, struct arena *a, struct config_entry **out,
-                                int32_t *count_out) MUST_USE;
+MUST_USE enum status server_configs_show(const struct kafka *k, const struct kafka_listener *listener,
+                                         const char *listed_acls, struct arena *a, struct config_entry **out,
+                                         int32_t *count_out);
 #endif

@@ -14,8 +14,9 @@
  * of a topic's or of a broker's setting. settings say which values are accepted. out is in the arena, and
  * borrows from text. ST_INVALID: problem_out says why; ST_NO_MEMORY.
  */
-enum status kafka_topic_defaults(const struct kafka_settings *settings, struct arena *a, const char *text,
-                                 struct setting_list *out, struct str *problem_out) MUST_USE;
+MUST_USE enum status kafka_topic_defaults(const struct kafka_settings *settings, struct arena *a,
+                                          const char *text, struct setting_list *out,
+                                          struct str *problem_out);
 
 /* A broker resource of a request. */
 struct broker_scope {
@@ -26,16 +27,17 @@ struct broker_scope {
 };
 
 /* The settings in name order. The cluster has only those that were set for it. ST_NO_MEMORY. */
-enum status broker_configs_show(const struct broker_scope *scope, const struct kafka_listener *listener,
-                                struct arena *a, struct config_entry **out, int32_t *count_out) MUST_USE;
+MUST_USE enum status broker_configs_show(const struct broker_scope *scope,
+                                         const struct kafka_listener *listener, struct arena *a,
+                                         struct config_entry **out, int32_t *count_out);
 
 /*
  * Translates edits to a part for the backend, perhaps without changes. Deleting an unknown key is accepted.
  * With problem_out: ST_INVALID for a key or value, ST_UNSUPPORTED for a list operation. Also ST_NO_MEMORY.
  */
-enum status broker_configs_change(const struct broker_scope *scope, struct arena *a,
-                                  const struct config_edits *edits, struct backend_configure_part *out,
-                                  struct str *problem_out) MUST_USE;
+MUST_USE enum status broker_configs_change(const struct broker_scope *scope, struct arena *a,
+                                           const struct config_edits *edits,
+                                           struct backend_configure_part *out, struct str *problem_out);
 
 /* The rules of a topic without settings, for topic_rules_check. */
 struct topic_rules default_rules(const struct kafka *k, struct setting_list stored);
@@ -44,6 +46,6 @@ struct topic_rules default_rules(const struct kafka *k, struct setting_list stor
  * Refuses a change after which two settings contradict each other. A contradiction that was there before
  * does not block other changes. ST_INVALID: problem_out says why; ST_NO_MEMORY.
  */
-enum status topic_rules_check(struct arena *a, const struct topic_rules *before,
-                              const struct topic_rules *after, struct str *problem_out) MUST_USE;
+MUST_USE enum status topic_rules_check(struct arena *a, const struct topic_rules *before,
+                                       const struct topic_rules *after, struct str *problem_out);
 #endif

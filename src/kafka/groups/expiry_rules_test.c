@@ -20,22 +20,19 @@ static struct rig {
     struct group_describe describe;
 } rig;
 
-static void fake_random(void *ctx, uint8_t out[16]) {
-    (void)ctx;
+static void fake_random(void *, uint8_t out[16]) {
     static uint8_t last;
     memset(out, ++last, 16);
 }
 
-static bool fake_topic(void *ctx, struct str name, struct group_topic *out) {
-    (void)ctx;
+static bool fake_topic(void *, struct str name, struct group_topic *out) {
     *out = (struct group_topic){{{(uint8_t)name.ptr[0]}}, 1};
     return true;
 }
 
 /* "b.*" matches the topic b; of others it isn't known yet. */
-static enum group_pattern fake_pattern(void *ctx, struct str pattern, struct group_matches *out) {
+static enum group_pattern fake_pattern(void *, struct str pattern, struct group_matches *out) {
     static const struct str b = {"b", 1};
-    (void)ctx;
     if (!str_equal(pattern, STR("b.*")))
         return GROUP_PATTERN_NOT_KNOWN_YET;
     if (out)
@@ -43,9 +40,7 @@ static enum group_pattern fake_pattern(void *ctx, struct str pattern, struct gro
     return GROUP_PATTERN_KNOWN;
 }
 
-static bool fake_has_offsets(void *ctx, struct str group) {
-    (void)ctx;
-    (void)group;
+static bool fake_has_offsets(void *, struct str) {
     return true;
 }
 
@@ -136,8 +131,7 @@ static void heartbeat(int32_t epoch, const char *topic) {
 
 /* ---- looks ---- */
 
-static void look_done(struct group_call *call) {
-    (void)call;
+static void look_done(struct group_call *) {
     expiry_pick(&rig.describe, &rig.pick);
 }
 

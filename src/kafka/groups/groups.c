@@ -64,16 +64,14 @@ static void groups_unlock(struct groups *g) {
     if (due_ms == INT64_MAX) {
         timer_clear(loop_timers(g->loop), &g->timer);
     } else {
-        enum status ignored = timer_set(loop_timers(g->loop), &g->timer, groups_on_time, due_ms);
-        (void)ignored;
+        (void)timer_set(loop_timers(g->loop), &g->timer, groups_on_time, due_ms);
     }
 }
 
 static void groups_on_time(struct timer *t) {
     struct groups *g = container_of(t, struct groups, timer);
     pthread_mutex_lock(&g->lock);
-    int64_t ignored = coordinator_tick(g->coordinator, clock_ms());
-    (void)ignored;
+    (void)coordinator_tick(g->coordinator, clock_ms());
     group_saves_begin(&g->saves, g->coordinator, clock_ms());
     groups_unlock(g);
 }

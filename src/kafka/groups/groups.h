@@ -15,8 +15,8 @@ struct groups;
 struct groups_job;
 
 /* loop: the coordinator's; borrowed. Statuses as coordinator_new. */
-enum status groups_new(const struct coordinator_settings *settings, struct loop *loop,
-                       struct groups **out) MUST_USE;
+MUST_USE enum status groups_new(const struct coordinator_settings *settings, struct loop *loop,
+                                struct groups **out);
 void groups_free(struct groups *g); /* after the loops have stopped; takes NULL */
 
 /*
@@ -35,7 +35,7 @@ void groups_use_locks(struct groups *g, struct group_locks *locks, struct str ho
 void groups_changed(struct groups *g, struct str group);
 
 /* For coordinator_settings.refused: sets groups_job.setting of the running job. False: no job is running. */
-bool groups_note_setting(struct groups *g, const char *setting) MUST_USE;
+MUST_USE bool groups_note_setting(struct groups *g, const char *setting);
 
 /* Whether the backend has the last change of the group. Only inside the `begin` of a job. */
 bool groups_is_saved(const struct groups *g, struct str group);

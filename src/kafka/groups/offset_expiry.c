@@ -188,8 +188,7 @@ static void scan_done(struct group_call *call) {
     e->is_possible = expiry_is_possible(&e->describe, e->now_ms, e->settings.retention_ms);
 }
 
-static void group_delete_done(struct group_call *call) {
-    (void)call;
+static void group_delete_done(struct group_call *) {
 }
 
 /* Goes to the next group that may have expired offsets. */

@@ -24,8 +24,8 @@ struct offset_expiry_settings {
 };
 
 /* ST_NO_MEMORY. */
-enum status offset_expiry_new(const struct offset_expiry_settings *settings,
-                              struct offset_expiry **out) MUST_USE;
+MUST_USE enum status offset_expiry_new(const struct offset_expiry_settings *settings,
+                                       struct offset_expiry **out);
 void offset_expiry_free(struct offset_expiry *e); /* after the loops have stopped; takes NULL */
 
 /* The first check is after the usual interval, in which members can return. Any thread; takes NULL. */

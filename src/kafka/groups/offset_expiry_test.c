@@ -42,8 +42,7 @@ static int32_t number_of(struct str group) {
     return number;
 }
 
-static void fake_groups(struct backend *b, struct backend_groups *g) {
-    (void)b;
+static void fake_groups(struct backend *, struct backend_groups *g) {
     atomic_fetch_add(&rig.lists, 1);
     g->status = rig.list_status;
     g->groups = arena_take_array(g->arena, struct str, GROUPS_COUNT);
@@ -55,8 +54,7 @@ static void fake_groups(struct backend *b, struct backend_groups *g) {
     sem_post(&rig.listed);
 }
 
-static void fake_committed(struct backend *b, struct backend_committed *c) {
-    (void)b;
+static void fake_committed(struct backend *, struct backend_committed *c) {
     CHECK(c->all);
     atomic_fetch_add(&rig.reads, 1);
     c->status = rig.read_status;
@@ -69,8 +67,7 @@ static void fake_committed(struct backend *b, struct backend_committed *c) {
     op_complete(&c->op, ST_OK);
 }
 
-static void fake_commit(struct backend *b, struct backend_commit *c) {
-    (void)b;
+static void fake_commit(struct backend *, struct backend_commit *c) {
     atomic_fetch_add(&rig.forgets, 1);
     rig.age_min_ms = c->age_min_ms;
     if (c->parts_count > rig.parts_max)
@@ -85,8 +82,7 @@ static void fake_commit(struct backend *b, struct backend_commit *c) {
     op_complete(&c->op, ST_OK);
 }
 
-static bool fake_has_offsets(struct backend *b, struct str group) {
-    (void)b;
+static bool fake_has_offsets(struct backend *, struct str group) {
     return rig.offsets[number_of(group)] > 0;
 }
 
@@ -96,8 +92,7 @@ static const struct backend_ops fake_ops = {.name = "fake",
                                             .commit = fake_commit,
                                             .group_has_offsets = fake_has_offsets};
 
-static void fake_random(void *ctx, uint8_t out[16]) {
-    (void)ctx;
+static void fake_random(void *, uint8_t out[16]) {
     static uint8_t last;
     memset(out, ++last, 16);
 }
@@ -181,8 +176,7 @@ static void on_loop(void (*body)(struct coordinator *c, int64_t now_ms)) {
     sem_destroy(&v.ended);
 }
 
-static void ignore(struct group_call *call) {
-    (void)call;
+static void ignore(struct group_call *) {
 }
 
 /* A member of "g000" that never synchronizes, so that the group stays as it is. */
@@ -201,8 +195,7 @@ static void join(struct coordinator *c, int64_t now_ms) {
                             .protocols = &protocol,
                             .protocols_count = 1};
     coordinator_join(c, &j, now_ms);
-    int64_t ignored = coordinator_tick(c, now_ms);
-    (void)ignored;
+    (void)coordinator_tick(c, now_ms);
 }
 
 static void look(struct coordinator *c, int64_t now_ms) {

@@ -97,7 +97,7 @@ void group_patterns_free(struct group_patterns *t) {
 #define USER_HOST    (USER_CREATED + (int32_t)sizeof(uint64_t))
 #define USER_NAME    (USER_HOST + (int32_t)sizeof(struct acl_host))
 #define USER_BYTES   (USER_NAME + ACCESS_NAME_BYTES)
-_Static_assert(USER_BYTES == 80, "patterns are stored with their group, so this layout must stay");
+static_assert(USER_BYTES == 80, "patterns are stored with their group, so this layout must stay");
 
 static int32_t user_bytes_of(uint32_t id) {
     return id == ACCESS_NO_USER ? USER_NAME + ACCESS_PRINCIPAL_BYTES : USER_BYTES;

@@ -33,8 +33,8 @@ struct str group_patterns_text(struct str pattern); /* without the user */
 bool group_patterns_is_of(struct str pattern, const struct access_user *user);
 
 /* Matched topics are put into `topics`, which is borrowed. ST_NO_MEMORY. */
-enum status group_patterns_new(const struct group_topics_settings *settings, struct group_topics *topics,
-                               struct group_patterns **out) MUST_USE;
+MUST_USE enum status group_patterns_new(const struct group_topics_settings *settings,
+                                        struct group_topics *topics, struct group_patterns **out);
 void group_patterns_free(struct group_patterns *t); /* after the loops have stopped; takes NULL */
 
 /*

@@ -31,8 +31,7 @@ static struct rig {
     _Atomic bool knows_user;
 } rig;
 
-static void fake_topics(struct backend *b, struct backend_topics *call) {
-    (void)b;
+static void fake_topics(struct backend *, struct backend_topics *call) {
     for (int32_t i = 0; i < call->parts_count; i++) /* kafka/groups/topics.h asks too */
         call->parts[i].status = ST_UNAVAILABLE;
     rig.lists += call->all;
@@ -45,8 +44,7 @@ static void fake_topics(struct backend *b, struct backend_topics *call) {
 
 static const struct backend_ops fake_ops = {.name = "fake", .topics = fake_topics};
 
-static void fake_random(void *ctx, uint8_t out[16]) {
-    (void)ctx;
+static void fake_random(void *, uint8_t out[16]) {
     memset(out, 1, 16);
 }
 
@@ -116,9 +114,7 @@ static void visit_find(struct visit *v) {
                  matches.names[i].len, matches.names[i].ptr);
 }
 
-static void visit_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
-    (void)now_ms;
-    (void)c;
+static void visit_begin(struct groups_job *job, struct coordinator *, int64_t) {
     struct visit *v = container_of(job, struct visit, job);
     if (v->pattern)
         visit_find(v);
@@ -335,9 +331,7 @@ TEST_OOM(a_table_of_patterns_without_memory_says_so) {
     group_patterns_free(NULL);
 }
 
-static enum status fake_may(void *ctx, const struct access_user *user, enum user_action action,
-                            uint32_t stream_id, uint32_t topic_id) {
-    (void)ctx, (void)user, (void)action, (void)stream_id, (void)topic_id;
+static enum status fake_may(void *, const struct access_user *, enum user_action, uint32_t, uint32_t) {
     return rig.knows_user ? ST_OK : ST_UNAVAILABLE;
 }
 

@@ -21,8 +21,7 @@ static bool line_passes(struct str group, const struct rebalance_event *event, i
     return log_window_pass(&window, shares, event->at_ms, suppressed_out);
 }
 
-void rebalance_log(void *ctx, struct str group, const struct rebalance_event *event) {
-    (void)ctx;
+void rebalance_log(void *, struct str group, const struct rebalance_event *event) {
     int64_t suppressed;
     if (!log_enabled(LOG_INFO) || !line_passes(group, event, &suppressed))
         return;

@@ -15,29 +15,24 @@ static struct {
     int64_t now_ms, saved_bytes;
 } rig;
 
-static void fake_save(struct coordination *c, struct coordination_save *call) {
-    (void)c;
+static void fake_save(struct coordination *, struct coordination_save *call) {
     rig.saved_bytes += call->parts[0].state.len;
 }
 
-static enum group_place fake_place(struct coordination *c, struct str group, int64_t now_ms) {
-    (void)c, (void)group, (void)now_ms;
+static enum group_place fake_place(struct coordination *, struct str, int64_t) {
     return rig.place;
 }
 
-static struct gateways fake_gateways(struct coordination *c) {
-    (void)c;
+static struct gateways fake_gateways(struct coordination *) {
     return (struct gateways){0};
 }
 
-static void fake_random(void *ctx, uint8_t out[16]) {
-    (void)ctx;
+static void fake_random(void *, uint8_t out[16]) {
     memset(out, 0, 16);
     memcpy(out, &rig.members_count, sizeof rig.members_count);
 }
 
-static void on_change(void *ctx, struct str group) {
-    (void)ctx;
+static void on_change(void *, struct str group) {
     group_saves_note(&rig.saves, group);
 }
 

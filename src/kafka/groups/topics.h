@@ -36,8 +36,8 @@ struct group_topics_settings {
 };
 
 /* Before the loops start. ST_NO_MEMORY. */
-enum status group_topics_new(const struct group_topics_settings *settings,
-                             struct group_topics **out) MUST_USE;
+MUST_USE enum status group_topics_new(const struct group_topics_settings *settings,
+                                      struct group_topics **out);
 void group_topics_free(struct group_topics *t); /* after the loops have stopped; takes NULL */
 
 /* coordinator_settings.topic_find. The next group_topics_refresh looks up a new name. */

@@ -26,8 +26,7 @@ static struct rig {
 } rig;
 
 /* The backend knows "here" (id 2.., three partitions), and later "late" (id 7.., two). */
-static void fake_topics(struct backend *b, struct backend_topics *call) {
-    (void)b;
+static void fake_topics(struct backend *, struct backend_topics *call) {
     rig.lookups++;
     rig.asked += call->parts_count;
     for (int32_t i = 0; i < call->parts_count; i++) {
@@ -45,14 +44,12 @@ static void fake_topics(struct backend *b, struct backend_topics *call) {
 
 static const struct backend_ops fake_ops = {.name = "fake", .topics = fake_topics};
 
-static void fake_random(void *ctx, uint8_t out[16]) {
-    (void)ctx;
+static void fake_random(void *, uint8_t out[16]) {
     static uint8_t last;
     memset(out, ++last, 16);
 }
 
-static bool rig_find(void *ctx, struct str name, struct group_topic *out) {
-    (void)ctx;
+static bool rig_find(void *, struct str name, struct group_topic *out) {
     return group_topics_find(rig.topics, name, out);
 }
 
@@ -85,8 +82,7 @@ struct visit {
     sem_t ended;
 };
 
-static void visit_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
-    (void)now_ms;
+static void visit_begin(struct groups_job *job, struct coordinator *c, int64_t) {
     container_of(job, struct visit, job)->body(c);
     groups_job_end(job);
 }
@@ -203,15 +199,12 @@ TEST(a_topic_without_id_or_with_a_bad_name_does_not_exist) {
 
 static int64_t refresh_ms;
 
-static void body_find_here(struct coordinator *c) {
-    (void)c;
+static void body_find_here(struct coordinator *) {
     struct group_topic topic;
-    bool ignored = group_topics_find(rig.topics, STR("here"), &topic);
-    (void)ignored;
+    (void)group_topics_find(rig.topics, STR("here"), &topic);
 }
 
-static void body_refresh(struct coordinator *c) {
-    (void)c;
+static void body_refresh(struct coordinator *) {
     group_topics_refresh(rig.topics, refresh_ms);
 }
 
@@ -222,8 +215,7 @@ static void refresh(int64_t now_ms) {
         on_loop(body_find_here);
 }
 
-static void body_here_is_known(struct coordinator *c) {
-    (void)c;
+static void body_here_is_known(struct coordinator *) {
     CHECK(finds("here", 3));
 }
 

@@ -24,8 +24,8 @@ struct topic_outcomes {
 };
 
 /* parts: of the backend call, with names or ids. False: the request has been closed. */
-bool topic_outcomes_init(struct topic_outcomes *o, struct request *r, void *parts, size_t part_bytes,
-                         int32_t count) MUST_USE;
+MUST_USE bool topic_outcomes_init(struct topic_outcomes *o, struct request *r, void *parts, size_t part_bytes,
+                                  int32_t count);
 
 /* Set an error, so that the backend skips the topic. */
 void topic_outcomes_refuse(struct topic_outcomes *o, int32_t i, int16_t code, struct str message);
@@ -40,7 +40,7 @@ void topic_outcomes_refuse_open(struct topic_outcomes *o, int16_t code, struct s
 void topic_outcomes_refuse_request(struct topic_outcomes *o, int16_t code, struct str message);
 
 /* Prepare o->known, for a backend_topics call that finds the topics without an error. False: the request has been closed. */
-bool topic_outcomes_look_up(struct topic_outcomes *o, int64_t deadline_ms) MUST_USE;
+MUST_USE bool topic_outcomes_look_up(struct topic_outcomes *o, int64_t deadline_ms);
 
 /* After the backend call: set the errors of its parts. Consumer groups look for the new topics, unless validate_only. */
 void topic_outcomes_finish(struct topic_outcomes *o, bool validate_only);

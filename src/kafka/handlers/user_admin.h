@@ -35,8 +35,8 @@ void user_admin_start_with_topics(struct request *r, struct user_admin *u);
 int16_t user_admin_error(enum status st, struct str *message_out);
 
 /* Finds the users that a filter for principals selects (len -1: all) and that the client may see: all, or only itself. Call it in run. */
-enum status user_admin_select(struct user_admin *u, struct str principal,
-                              struct iggy_get_users_res *out) MUST_USE;
+MUST_USE enum status user_admin_select(struct user_admin *u, struct str principal,
+                                       struct iggy_get_users_res *out);
 
 /* Kafka's number of a mechanism of base/scram_keys.h. */
 #define SCRAM_NUMBER(mechanism) ((int8_t)((mechanism) + 1))

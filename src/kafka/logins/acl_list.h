@@ -22,11 +22,11 @@ struct acl_list {
 };
 
 /* An acl_fn that copies the ACL to a struct acl_list. ST_NO_MEMORY. */
-enum status acl_list_add(void *list, const struct acl *acl) MUST_USE;
+MUST_USE enum status acl_list_add(void *list, const struct acl *acl);
 
 /* Adds an ACL for each of the operations, with the resource of the entry. ST_NO_MEMORY. */
-enum status acl_list_add_entry(struct acl_list *list, struct str user, const struct acl_entry *e,
-                               uint32_t operations) MUST_USE;
+MUST_USE enum status acl_list_add_entry(struct acl_list *list, struct str user, const struct acl_entry *e,
+                                        uint32_t operations);
 
 /* Sorts by acl_compare, and drops repeated ACLs. */
 void acl_list_sort(struct acl_list *list);

@@ -11,7 +11,7 @@ struct bearer_message {
 };
 
 /* Other keys than auth are checked for their form, and ignored. False: the message is malformed. */
-bool bearer_split(struct str message, struct bearer_message *out) MUST_USE;
+MUST_USE bool bearer_split(struct str message, struct bearer_message *out);
 
 /* Whether the message has no authorization id, or this name as its id. */
 bool bearer_acts_as(const struct bearer_message *message, struct str name);

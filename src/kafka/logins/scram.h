@@ -30,7 +30,7 @@ struct scram {
 };
 
 /* Reads the client's first message and initializes s. ST_INVALID: malformed; ST_UNSUPPORTED: the client needs channel binding. */
-enum status scram_begin(struct scram *s, const struct scram_mechanism *m, struct str message) MUST_USE;
+MUST_USE enum status scram_begin(struct scram *s, const struct scram_mechanism *m, struct str message);
 
 /*
  * Writes the server's first message.
@@ -41,5 +41,5 @@ void scram_challenge(struct scram *s, const struct scram_keys *keys, const char 
                      char out[SCRAM_MESSAGE_BYTES]);
 
 /* Checks the client's last message, and writes the response to out. ST_LOGIN_REFUSED: wrong password; ST_INVALID: malformed; ST_NO_MEMORY. */
-enum status scram_finish(struct scram *s, struct str message, char out[SCRAM_MESSAGE_BYTES]) MUST_USE;
+MUST_USE enum status scram_finish(struct scram *s, struct str message, char out[SCRAM_MESSAGE_BYTES]);
 #endif

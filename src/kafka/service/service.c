@@ -59,8 +59,7 @@ static enum status kafka_listener_bind(struct kafka *k, const struct kafka_liste
 
 /* ---- the group coordinator; the functions are for struct coordinator_settings ---- */
 
-static void groups_random(void *ctx, uint8_t out[16]) {
-    (void)ctx;
+static void groups_random(void *, uint8_t out[16]) {
     random_fill(out, 16);
 }
 
@@ -114,8 +113,7 @@ static void groups_on_refusal(void *ctx, enum group_limit limit) {
                  LTEXT("setting", settings[limit]), LINT("suppressed", suppressed));
 }
 
-static void groups_on_reduction(void *ctx, struct str group, int32_t asked_ms, int32_t used_ms) {
-    (void)ctx;
+static void groups_on_reduction(void *, struct str group, int32_t asked_ms, int32_t used_ms) {
     log_line_limited(LOG_WARN, "kafka",
                      "a member's rebalance timeout was reduced, so a long job can lose its partitions",
                      LSTR("group", group), LINT("asked_ms", asked_ms), LINT("used_ms", used_ms),

@@ -11,7 +11,7 @@ struct snapshot;
  * failed_out  the index of the listener that failed; -1: the failure has another reason
  * ST_INVALID: not an address, or a wildcard without advertised host; others as listener_new.
  */
-enum status kafka_new(const struct kafka_settings *settings, struct kafka **out, int *failed_out) MUST_USE;
+MUST_USE enum status kafka_new(const struct kafka_settings *settings, struct kafka **out, int *failed_out);
 
 /* In the order of the settings. */
 const struct kafka_listener *kafka_listeners(const struct kafka *k, int *count_out);

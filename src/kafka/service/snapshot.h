@@ -46,8 +46,8 @@ void snapshot_take(struct kafka *k, struct snapshot *out);
  * Groups may take 2 s longer, and the offsets of some may be unread even with ST_OK.
  * Release `out` after a failure, too.
  */
-enum status snapshot_take_topics(struct kafka *k, struct snapshot *out) MUST_USE;
-enum status snapshot_take_groups(struct kafka *k, struct snapshot *out) MUST_USE;
+MUST_USE enum status snapshot_take_topics(struct kafka *k, struct snapshot *out);
+MUST_USE enum status snapshot_take_groups(struct kafka *k, struct snapshot *out);
 
 void snapshot_release(struct snapshot *s);
 

@@ -42,6 +42,6 @@ void surveys_stop(struct surveys *s);
 void surveys_release(struct surveys *s);
 
 /* A new reference. NULL: no memory or thread, or stopped; without is_needed also a slow first snapshot. */
-struct survey *surveys_get(struct surveys *s, enum survey_kind kind, bool is_needed) MUST_USE;
+MUST_USE struct survey *surveys_get(struct surveys *s, enum survey_kind kind, bool is_needed);
 void survey_unref(struct survey *s); /* takes NULL */
 #endif

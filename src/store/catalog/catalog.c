@@ -353,7 +353,7 @@ enum status catalog_open(const struct catalog_opening *how, struct catalog **out
         st = catalog_seal_follow(c);
 
     if (!st) {
-        (void)!catalog_checkpoint(c); /* after an error, the next change repeats it */
+        (void)catalog_checkpoint(c); /* after an error, the next change repeats it */
         catalog_files_end_step(&c->files);
         c->files.use.reserve = how->reserve;
     }

@@ -46,8 +46,8 @@ struct catalog_opening {
  * ST_CORRUPT: not a catalog, damaged, or of a newer version; ST_IN_USE; ST_READ_ONLY; ST_NO_SPACE; ST_IO;
  * ST_NO_MEMORY
  */
-enum status catalog_open(const struct catalog_opening *how, struct catalog **out,
-                         char reason_out[CATALOG_REASON_BYTES]) MUST_USE;
+MUST_USE enum status catalog_open(const struct catalog_opening *how, struct catalog **out,
+                                  char reason_out[CATALOG_REASON_BYTES]);
 
 /* What catalog_open_image has found, before the upgrade. */
 struct catalog_found {
@@ -57,13 +57,14 @@ struct catalog_found {
 };
 
 /* As catalog_open, for a copy in memory of a file's bytes. Also checks the structure, and the indexes. */
-enum status catalog_open_image(struct bytes image, struct catalog **out, struct catalog_found *found_out,
-                               char reason_out[CATALOG_REASON_BYTES]) MUST_USE;
+MUST_USE enum status catalog_open_image(struct bytes image, struct catalog **out,
+                                        struct catalog_found *found_out,
+                                        char reason_out[CATALOG_REASON_BYTES]);
 void catalog_keep_wal(struct catalog *c); /* catalog_close then leaves catalog.db-wal as it is */
 void catalog_close(struct catalog *c);    /* takes NULL */
 
 /* The bytes of a database file with the present content. The caller frees *out. ST_NO_MEMORY; ST_IO. */
-enum status catalog_serialize(struct catalog *c, struct file_image *out) MUST_USE;
+MUST_USE enum status catalog_serialize(struct catalog *c, struct file_image *out);
 
 /* The number of committed changes. */
 int64_t catalog_changes_count(const struct catalog *c);
@@ -96,47 +97,47 @@ struct catalog_topic {
     int32_t partitions_count;
     int64_t created_us;
 };
-enum status catalog_each_stream(struct catalog *c, enum status (*fn)(void *, const struct catalog_stream *),
-                                void *user) MUST_USE;
-enum status catalog_each_topic(struct catalog *c, enum status (*fn)(void *, const struct catalog_topic *),
-                               void *user) MUST_USE;
+MUST_USE enum status
+catalog_each_stream(struct catalog *c, enum status (*fn)(void *, const struct catalog_stream *), void *user);
+MUST_USE enum status catalog_each_topic(struct catalog *c,
+                                        enum status (*fn)(void *, const struct catalog_topic *), void *user);
 
 /* Copy settings with their texts into one block of memory (mem_free). NULL: out of memory. */
-struct store_setting *settings_new(const struct store_setting *from, int32_t count) MUST_USE;
+MUST_USE struct store_setting *settings_new(const struct store_setting *from, int32_t count);
 
 /* Read all settings of a topic. *out: as settings_new. */
-enum status catalog_settings_get(struct catalog *c, struct topic_number topic, struct store_setting **out,
-                                 int32_t *count_out) MUST_USE;
+MUST_USE enum status catalog_settings_get(struct catalog *c, struct topic_number topic,
+                                          struct store_setting **out, int32_t *count_out);
 
 /* Changes. ST_EXISTS: the name; ST_IO, ST_NO_SPACE, ST_READ_ONLY, ST_CORRUPT, ST_NO_MEMORY: nothing has changed, but see catalog_is_in_doubt. */
-enum status catalog_stream_next_id(struct catalog *c, uint32_t *id_out) MUST_USE; /* never used before */
-enum status catalog_stream_add(struct catalog *c, const struct catalog_stream *stream) MUST_USE;
-enum status catalog_stream_rename(struct catalog *c, uint32_t stream_id, struct str name) MUST_USE;
-enum status catalog_stream_remove(struct catalog *c, uint32_t stream_id) MUST_USE; /* without topics */
+MUST_USE enum status catalog_stream_next_id(struct catalog *c, uint32_t *id_out); /* never used before */
+MUST_USE enum status catalog_stream_add(struct catalog *c, const struct catalog_stream *stream);
+MUST_USE enum status catalog_stream_rename(struct catalog *c, uint32_t stream_id, struct str name);
+MUST_USE enum status catalog_stream_remove(struct catalog *c, uint32_t stream_id); /* without topics */
 /* The topic's number is never used again. */
-enum status catalog_topic_add(struct catalog *c, const struct catalog_topic *t,
-                              const struct store_setting *settings, int32_t count) MUST_USE;
-enum status catalog_topic_rename(struct catalog *c, struct topic_number topic, struct str name) MUST_USE;
+MUST_USE enum status catalog_topic_add(struct catalog *c, const struct catalog_topic *t,
+                                       const struct store_setting *settings, int32_t count);
+MUST_USE enum status catalog_topic_rename(struct catalog *c, struct topic_number topic, struct str name);
 /* Also removes its groups. Its folder becomes a leftover. */
-enum status catalog_topic_remove(struct catalog *c, struct topic_number topic) MUST_USE;
+MUST_USE enum status catalog_topic_remove(struct catalog *c, struct topic_number topic);
 /* The caller has made sure that the new partitions have no folders, so these are no leftovers any more. */
-enum status catalog_topic_grow(struct catalog *c, struct topic_number topic,
-                               int32_t partitions_count) MUST_USE;
+MUST_USE enum status catalog_topic_grow(struct catalog *c, struct topic_number topic,
+                                        int32_t partitions_count);
 /* The folders of the removed partitions become leftovers. */
-enum status catalog_topic_shrink(struct catalog *c, struct topic_number topic, int32_t before,
-                                 int32_t after) MUST_USE;
-enum status catalog_topic_set(struct catalog *c, struct topic_number topic,
-                              const struct store_setting *settings, int32_t count) MUST_USE;
+MUST_USE enum status catalog_topic_shrink(struct catalog *c, struct topic_number topic, int32_t before,
+                                          int32_t after);
+MUST_USE enum status catalog_topic_set(struct catalog *c, struct topic_number topic,
+                                       const struct store_setting *settings, int32_t count);
 
 /* Leftovers: folders that still have to be removed after a deletion. They are recorded together with the deletion. */
 struct catalog_leftover {
     struct topic_number topic;
     int32_t partition; /* -1: the topic's folder */
 };
-enum status catalog_leftovers(struct catalog *c, struct catalog_leftover **out,
-                              int32_t *count_out) MUST_USE; /* *out: mem_free */
-enum status catalog_leftovers_done(struct catalog *c, const struct catalog_leftover *rows,
-                                   int32_t count) MUST_USE;
+MUST_USE enum status catalog_leftovers(struct catalog *c, struct catalog_leftover **out,
+                                       int32_t *count_out); /* *out: mem_free */
+MUST_USE enum status catalog_leftovers_done(struct catalog *c, const struct catalog_leftover *rows,
+                                            int32_t count);
 /* all its partitions */
-enum status catalog_partitions_done(struct catalog *c, struct topic_number topic) MUST_USE;
+MUST_USE enum status catalog_partitions_done(struct catalog *c, struct topic_number topic);
 #endif

@@ -29,9 +29,8 @@ static enum status write_witness(struct catalog *c, bool syncs) {
     return st;
 }
 
-static int count_frames(void *catalog, sqlite3 *db, const char *name, int frames_count) {
+static int count_frames(void *catalog, sqlite3 *, const char *, int frames_count) {
     struct catalog *c = catalog;
-    (void)db, (void)name;
     c->frames_count = frames_count;
     return SQLITE_OK;
 }
@@ -97,7 +96,7 @@ enum status catalog_begin(struct catalog *c, enum catalog_change_kind kind) {
 
 static void roll_back(struct catalog *c) {
     if (!sqlite3_get_autocommit(c->db))
-        (void)!catalog_run(c, "ROLLBACK", "");
+        (void)catalog_run(c, "ROLLBACK", "");
 }
 
 static enum status commit_change(struct catalog *c) {
@@ -143,6 +142,6 @@ bool catalog_is_healthy(const struct catalog *c) {
 
 bool catalog_has_failed(struct catalog *c) {
     if (c->has_failed)
-        (void)!catalog_finish(c, catalog_begin(c, CHANGE_VITAL));
+        (void)catalog_finish(c, catalog_begin(c, CHANGE_VITAL));
     return c->has_failed;
 }

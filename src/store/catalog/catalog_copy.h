@@ -14,14 +14,14 @@
 int64_t catalog_copy_changes(int dir_fd);
 
 /* Read and check a copy. Release *out also after an error. ST_CORRUPT. */
-enum status catalog_copy_load(int dir_fd, const char *name, struct catalog_snapshot *out) MUST_USE;
+MUST_USE enum status catalog_copy_load(int dir_fd, const char *name, struct catalog_snapshot *out);
 
 /* Replace the copy durably by a checked catalog, unless the file has that content. */
-enum status catalog_copy_save(int dir_fd, const struct catalog_snapshot *from) MUST_USE;
+MUST_USE enum status catalog_copy_save(int dir_fd, const struct catalog_snapshot *from);
 
 /*
  * The catalog has gone back: create STORE_PAUSE_FILE, and rename the copy to CATALOG_FORMER_FILE. During an earlier
  * pause that file stays, and the copy is deleted.
  */
-enum status catalog_copy_retire(int dir_fd) MUST_USE;
+MUST_USE enum status catalog_copy_retire(int dir_fd);
 #endif

@@ -417,8 +417,7 @@ TEST(a_start_writes_the_log_again_if_its_last_sync_may_have_failed) {
     store_close(s);
 }
 
-static struct store_members members_at(const void *state, int32_t index) {
-    (void)index;
+static struct store_members members_at(const void *state, int32_t) {
     return (struct store_members){STR("g"), {state, sizeof(int)}};
 }
 

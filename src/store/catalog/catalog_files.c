@@ -29,7 +29,7 @@ static bool has_made_room(struct catalog_files *f, enum status st) {
 
 void catalog_files_end_step(struct catalog_files *f) {
     if (f->use.has_piece)
-        (void)!reserve_retry(&f->use, ST_OK);
+        (void)reserve_retry(&f->use, ST_OK);
     assert(!f->use.has_piece);
 }
 
@@ -119,8 +119,7 @@ static int on_truncate(sqlite3_file *base, sqlite3_int64 size) {
     return code_of(file_of(base)->files, file_cut(file_of(base)->fd, size));
 }
 
-static int on_sync(sqlite3_file *base, int flags) {
-    (void)flags;
+static int on_sync(sqlite3_file *base, int) {
     return code_of(file_of(base)->files, file_sync(file_of(base)->fd));
 }
 
@@ -132,9 +131,8 @@ static int on_size(sqlite3_file *base, sqlite3_int64 *out) {
 }
 
 /* The first lock is exclusive, and lasts until the file is closed. */
-static int on_lock(sqlite3_file *base, int level) {
+static int on_lock(sqlite3_file *base, int) {
     struct flock lock = {.l_type = F_WRLCK, .l_start = LOCK_POSITION, .l_len = LOCK_BYTES};
-    (void)level;
     if (fcntl(file_of(base)->fd, F_OFD_SETLK, &lock) == 0)
         return SQLITE_OK;
 
@@ -142,29 +140,24 @@ static int on_lock(sqlite3_file *base, int level) {
     return errno == EAGAIN || errno == EACCES ? SQLITE_BUSY : SQLITE_OK;
 }
 
-static int on_unlock(sqlite3_file *base, int level) {
-    (void)base, (void)level;
+static int on_unlock(sqlite3_file *, int) {
     return SQLITE_OK;
 }
 
-static int on_has_other_writer(sqlite3_file *base, int *out) {
-    (void)base;
+static int on_has_other_writer(sqlite3_file *, int *out) {
     *out = 0;
     return SQLITE_OK;
 }
 
-static int on_control(sqlite3_file *base, int operation, void *argument) {
-    (void)base, (void)operation, (void)argument;
+static int on_control(sqlite3_file *, int, void *) {
     return SQLITE_NOTFOUND;
 }
 
-static int on_sector_bytes(sqlite3_file *base) {
-    (void)base;
+static int on_sector_bytes(sqlite3_file *) {
     return SECTOR_BYTES;
 }
 
-static int on_properties(sqlite3_file *base) {
-    (void)base;
+static int on_properties(sqlite3_file *) {
     return SQLITE_IOCAP_POWERSAFE_OVERWRITE;
 }
 
@@ -221,10 +214,9 @@ static int on_delete(sqlite3_vfs *vfs, const char *name, int syncs_folder) {
 }
 
 /* As in SQLite's own VFS, an empty file counts as missing. */
-static int on_access(sqlite3_vfs *vfs, const char *name, int question, int *out) {
+static int on_access(sqlite3_vfs *vfs, const char *name, int, int *out) {
     struct catalog_files *f = files_of(vfs);
     struct stat file = {0};
-    (void)question;
     if (fstatat(f->dir_fd, name, &file, 0) != 0 && errno != ENOENT)
         return code_of(f, file_status(errno));
 
@@ -232,8 +224,7 @@ static int on_access(sqlite3_vfs *vfs, const char *name, int question, int *out)
     return SQLITE_OK;
 }
 
-static int on_full_path(sqlite3_vfs *vfs, const char *name, int room, char *out) {
-    (void)vfs;
+static int on_full_path(sqlite3_vfs *, const char *name, int room, char *out) {
     snprintf(out, (size_t)room, "%s", name);
     return SQLITE_OK;
 }

@@ -21,22 +21,22 @@ struct catalog_files {
 };
 
 /* On zeroed memory, which must not move. ST_NO_MEMORY. */
-enum status catalog_files_init(struct catalog_files *f, int dir_fd) MUST_USE;
+MUST_USE enum status catalog_files_init(struct catalog_files *f, int dir_fd);
 void catalog_files_release(struct catalog_files *f); /* after sqlite3_close */
 
 /* Open or create a file for reading and writing. Only its owner may read it, because of the password hashes. */
-enum status catalog_files_open(struct catalog_files *f, const char *name, int *fd_out) MUST_USE;
-enum status catalog_files_write(struct catalog_files *f, int fd, struct bytes bytes,
-                                int64_t position) MUST_USE;
+MUST_USE enum status catalog_files_open(struct catalog_files *f, const char *name, int *fd_out);
+MUST_USE enum status catalog_files_write(struct catalog_files *f, int fd, struct bytes bytes,
+                                         int64_t position);
 
 /*
  * Write the write-ahead log again, and sync it: a failed sync of an earlier process can have left frames that
  * only the page cache has. catalog.db needs no such call, because a failed checkpoint is repeated as a whole.
  */
-enum status catalog_files_rewrite_wal(struct catalog_files *f) MUST_USE;
+MUST_USE enum status catalog_files_rewrite_wal(struct catalog_files *f);
 
 /* Remove durably what was written to the write-ahead log from wal_new_from on. */
-enum status catalog_files_cut_wal(const struct catalog_files *f) MUST_USE;
+MUST_USE enum status catalog_files_cut_wal(const struct catalog_files *f);
 
 /* Let the reserve take back what the step has left. */
 void catalog_files_end_step(struct catalog_files *f);

@@ -47,27 +47,27 @@ struct catalog {
 };
 
 /* The status of a result code of SQLite. ST_EXISTS: there is a row with this key. */
-enum status catalog_status(const struct catalog *c, int code) MUST_USE;
+MUST_USE enum status catalog_status(const struct catalog *c, int code);
 
 /*
  * Prepare and bind; finalize *out also after an error. types has a letter for each argument, whose text and bytes are borrowed until then:
  * i int64_t; n uint32_t; d int32_t; s struct str; u const struct uuid *; x struct bytes (len -1: NULL); t struct topic_number (two parameters).
  */
-enum status catalog_query(struct catalog *c, sqlite3_stmt **out, const char *sql, const char *types,
-                          ...) MUST_USE;
+MUST_USE enum status catalog_query(struct catalog *c, sqlite3_stmt **out, const char *sql, const char *types,
+                                   ...);
 
 /* Run a statement, and ignore rows that it returns. Rows may change only after catalog_begin. */
-enum status catalog_run(struct catalog *c, const char *sql, const char *types, ...) MUST_USE;
+MUST_USE enum status catalog_run(struct catalog *c, const char *sql, const char *types, ...);
 
 /* Run a statement as a transaction of its own. */
-enum status catalog_change(struct catalog *c, enum catalog_change_kind kind, const char *sql,
-                           const char *types, ...) MUST_USE;
+MUST_USE enum status catalog_change(struct catalog *c, enum catalog_change_kind kind, const char *sql,
+                                    const char *types, ...);
 
 /* ST_NOT_FOUND if the running or the last transaction has found no row to change; otherwise st. */
-enum status catalog_changed(const struct catalog *c, enum status st) MUST_USE;
+MUST_USE enum status catalog_changed(const struct catalog *c, enum status st);
 
 /* False: no more rows, or an error, which is in *st. */
-bool catalog_next(struct catalog *c, sqlite3_stmt *q, enum status *st) MUST_USE;
+MUST_USE bool catalog_next(struct catalog *c, sqlite3_stmt *q, enum status *st);
 
 /* Borrowed until the next step. */
 struct str catalog_column_str(sqlite3_stmt *q, int column);
@@ -75,33 +75,33 @@ struct bytes catalog_column_bytes(sqlite3_stmt *q, int column); /* len -1: NULL 
 uint32_t catalog_column_u32(sqlite3_stmt *q, int column);
 
 /* The first value that a query returns; 0 without a row. */
-enum status catalog_number(struct catalog *c, const char *sql, int64_t *out) MUST_USE;
+MUST_USE enum status catalog_number(struct catalog *c, const char *sql, int64_t *out);
 
 /* A database in memory with a copy of the image, unchecked; empty for len 0. Close *out also after an error. */
-enum status catalog_open_unchecked(struct bytes image, struct catalog **out) MUST_USE;
+MUST_USE enum status catalog_open_unchecked(struct bytes image, struct catalog **out);
 
 /* Change the tables from one version to a later one. from 0: create them. */
-enum status catalog_upgrade_tables(struct catalog *c, int64_t from, int64_t to) MUST_USE;
+MUST_USE enum status catalog_upgrade_tables(struct catalog *c, int64_t from, int64_t to);
 
 /* ---- catalog_change.c ---- */
 
 /* Write the witness for c->seal, and take over the checkpoints. Call this before the first change. */
-enum status catalog_changes_start(struct catalog *c) MUST_USE;
+MUST_USE enum status catalog_changes_start(struct catalog *c);
 
 /* Copy the write-ahead log into catalog.db. Not within a transaction. */
-enum status catalog_checkpoint(struct catalog *c) MUST_USE;
+MUST_USE enum status catalog_checkpoint(struct catalog *c);
 
 /* Call catalog_finish also after an error. */
-enum status catalog_begin(struct catalog *c, enum catalog_change_kind kind) MUST_USE;
+MUST_USE enum status catalog_begin(struct catalog *c, enum catalog_change_kind kind);
 /* Commit if st is ST_OK, otherwise roll back and return st. */
-enum status catalog_finish(struct catalog *c, enum status st) MUST_USE;
+MUST_USE enum status catalog_finish(struct catalog *c, enum status st);
 
 /* ---- catalog_seal.c ---- */
 
-enum status catalog_seal_init(struct catalog *c) MUST_USE; /* before the other calls */
-enum status catalog_seal_load(struct catalog *c) MUST_USE; /* set c->seal and c->next to the stored seal */
-enum status catalog_seal_scan(struct catalog *c) MUST_USE; /* compute c->next.rows_sum from all rows */
-enum status
-catalog_seal_follow(struct catalog *c) MUST_USE;            /* from now on, changes update c->next.rows_sum */
-enum status catalog_seal_store(struct catalog *c) MUST_USE; /* write c->next, within a transaction */
+MUST_USE enum status catalog_seal_init(struct catalog *c); /* before the other calls */
+MUST_USE enum status catalog_seal_load(struct catalog *c); /* set c->seal and c->next to the stored seal */
+MUST_USE enum status catalog_seal_scan(struct catalog *c); /* compute c->next.rows_sum from all rows */
+MUST_USE enum status
+catalog_seal_follow(struct catalog *c);                     /* from now on, changes update c->next.rows_sum */
+MUST_USE enum status catalog_seal_store(struct catalog *c); /* write c->next, within a transaction */
 #endif

@@ -109,8 +109,7 @@ static enum status copy_indexed_names(struct catalog *from, struct catalog *to) 
 
 /* ---- opening ---- */
 
-static int interrupt(void *unused) {
-    (void)unused;
+static int interrupt(void *) {
     return 1;
 }
 

@@ -21,12 +21,12 @@ struct catalog_salvage {
 };
 
 /* Corruption is no error. The result has no valid seal yet. ST_NO_MEMORY. */
-enum status catalog_salvage_run(struct catalog_salvage *s) MUST_USE;
+MUST_USE enum status catalog_salvage_run(struct catalog_salvage *s);
 
 /* Copy the rows of a table that satisfy an SQL condition, except conflicting ones. ST_CORRUPT: not all were read. */
-enum status catalog_copy_rows(struct catalog *from, const char *table, const char *condition,
-                              struct catalog *to) MUST_USE;
+MUST_USE enum status catalog_copy_rows(struct catalog *from, const char *table, const char *condition,
+                                       struct catalog *to);
 
 /* Seal a catalog in memory, and make a checked snapshot of it. Release *out also after an error. */
-enum status catalog_seal_as(struct catalog *c, int64_t changes_count, struct catalog_snapshot *out) MUST_USE;
+MUST_USE enum status catalog_seal_as(struct catalog *c, int64_t changes_count, struct catalog_snapshot *out);
 #endif

@@ -75,8 +75,7 @@ static enum status read_if_there(int dir_fd, const char *name, bool *exists_out,
     return *exists_out ? st : ST_OK;
 }
 
-static enum status stop_at_name(void *user, int folder_fd, const char *name) {
-    (void)user, (void)folder_fd, (void)name;
+static enum status stop_at_name(void *, int, const char *) {
     return ST_EXISTS;
 }
 

@@ -26,19 +26,19 @@ struct catalog_snapshot {
  * Release *out also after an error. accepts_loss: check only that the catalog can be used, not that it is whole.
  * ST_CORRUPT; ST_AGAIN: the files change too often; as file_status.
  */
-enum status catalog_snapshot_take(int dir_fd, bool accepts_loss, struct catalog_snapshot *out) MUST_USE;
+MUST_USE enum status catalog_snapshot_take(int dir_fd, bool accepts_loss, struct catalog_snapshot *out);
 void catalog_snapshot_release(struct catalog_snapshot *s);
 
 /* Open and check s->image, which must have a seal. ST_CORRUPT and ST_NO_MEMORY leave s->catalog NULL. */
-enum status catalog_snapshot_open_sealed(struct catalog_snapshot *s) MUST_USE;
+MUST_USE enum status catalog_snapshot_open_sealed(struct catalog_snapshot *s);
 
 /* The content of CATALOG_SUM_FILE for an image. */
 #define CATALOG_SUM_BYTES 8
 void catalog_snapshot_sum(const struct file_image *image, uint8_t out[CATALOG_SUM_BYTES]);
 
 /* The number of a topic's partitions; -1: the topic does not exist. ST_NO_MEMORY. */
-enum status catalog_snapshot_partitions(const struct catalog_snapshot *s, struct topic_number topic,
-                                        int32_t *count_out) MUST_USE;
+MUST_USE enum status catalog_snapshot_partitions(const struct catalog_snapshot *s, struct topic_number topic,
+                                                 int32_t *count_out);
 
 /* The same for the id of a topic, by a scan. -1 also after an error. */
 int32_t catalog_snapshot_partitions_by_id(const struct catalog_snapshot *s, const struct uuid *id);

@@ -319,8 +319,7 @@ TEST(tokens_are_named_by_user_and_go_with_it) {
     store_close(s);
 }
 
-static enum status stop_at_second(void *user, const struct store_user *u) {
-    (void)u;
+static enum status stop_at_second(void *user, const struct store_user *) {
     return ++*(int *)user == 2 ? ST_CANCELED : ST_OK;
 }
 

@@ -11,6 +11,6 @@
  * is_damaged_out: the header or a transaction before the last one is invalid, which no single crash explains.
  * ST_CORRUPT: the log gives the database an impossible size; ST_NO_MEMORY.
  */
-enum status catalog_wal_apply(const struct file_image *wal, struct file_image *db,
-                              bool *is_damaged_out) MUST_USE;
+MUST_USE enum status catalog_wal_apply(const struct file_image *wal, struct file_image *db,
+                                       bool *is_damaged_out);
 #endif

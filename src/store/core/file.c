@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdatomic.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -39,7 +40,7 @@ void file_fail_at(enum file_call call, int64_t nth, int error) {
     atomic_store(&faults[call].left, nth);
 }
 
-static _Thread_local int last_error;
+static thread_local int last_error;
 
 int file_last_error(void) {
     return last_error;
@@ -246,8 +247,7 @@ enum status file_written_ms(int at_fd, const char *path, int64_t *out) {
 int64_t file_free_bytes(int fd) {
     struct statvfs fs;
     int64_t bytes;
-    if (fstatvfs(fd, &fs) != 0 || fs.f_blocks == 0 ||
-        __builtin_mul_overflow(fs.f_bavail, fs.f_frsize, &bytes))
+    if (fstatvfs(fd, &fs) != 0 || fs.f_blocks == 0 || ckd_mul(&bytes, fs.f_bavail, fs.f_frsize))
         return INT64_MAX;
     return bytes;
 }

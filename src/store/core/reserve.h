@@ -54,7 +54,7 @@ void reserve_fill(struct reserve *r);
  * True: st is ST_NO_SPACE and a piece was released, so repeat the step and call this again. False: the use has
  * ended. file_last_error stays as it is.
  */
-bool reserve_retry(struct reserve_use *use, enum status st) MUST_USE;
+MUST_USE bool reserve_retry(struct reserve_use *use, enum status st);
 
 /* Allowed on a loop. */
 static inline bool reserve_is_short(const struct reserve *r) {
@@ -62,5 +62,5 @@ static inline bool reserve_is_short(const struct reserve *r) {
 }
 
 /* Call this before records are written. ST_NO_SPACE: the reserve is short, and cannot be filled. */
-enum status reserve_check(struct reserve *r) MUST_USE;
+MUST_USE enum status reserve_check(struct reserve *r);
 #endif

@@ -24,9 +24,8 @@ void run_file_name(struct run_file run, char out[NAME_BYTES]) {
     snprintf(out, NAME_BYTES, PREFIX "%d.%s", run.epoch, states[run.state]);
 }
 
-static enum status take_name(void *user, int folder_fd, const char *name) {
+static enum status take_name(void *user, int, const char *name) {
     struct run_file *found = user;
-    (void)folder_fd;
     if (strncmp(name, PREFIX, strlen(PREFIX)) != 0)
         return ST_OK;
     long long epoch = strtoll(name + strlen(PREFIX), NULL, 10);

@@ -28,11 +28,11 @@ struct run_file {
 void run_file_name(struct run_file run, char out[RUN_NAME_BYTES]); /* not for RUN_NONE */
 
 /* Find the file. Of several files, the greatest epoch counts, then the last state. Statuses as file_status. */
-enum status run_file_find(int dir_fd, struct run_file *out) MUST_USE;
+MUST_USE enum status run_file_find(int dir_fd, struct run_file *out);
 
 /* The leader epoch of a start that finds this file, in any state but RUN_RUNNING and RUN_INCOMPLETE. */
 int32_t run_file_next_epoch(struct run_file run, int64_t now_wall_ms);
 
 /* Rename or create the file, durably. *run has the file's name also after an error (file_status). */
-enum status run_file_change(struct run_file *run, int dir_fd, struct run_file to) MUST_USE;
+MUST_USE enum status run_file_change(struct run_file *run, int dir_fd, struct run_file to);
 #endif

@@ -20,13 +20,13 @@ struct backup_source {
 };
 
 /* Release *b also after an error, which is described in *error. */
-enum status backup_source_init(struct backup_source *b, const char *path, struct store_error *error) MUST_USE;
+MUST_USE enum status backup_source_init(struct backup_source *b, const char *path, struct store_error *error);
 void backup_source_release(struct backup_source *b);
 
 /* Select the partition in `folder`, which is borrowed. It is empty unless the backup's topic has the same id. */
-enum status backup_source_select(struct backup_source *b, const struct catalog_topic *topic,
-                                 const char *folder) MUST_USE;
+MUST_USE enum status backup_source_select(struct backup_source *b, const struct catalog_topic *topic,
+                                          const char *folder);
 
 /* As segment_salvage_read, for the selected partition. */
-enum status backup_source_read(struct backup_source *b, int64_t offset, struct salvaged_batch *out) MUST_USE;
+MUST_USE enum status backup_source_read(struct backup_source *b, int64_t offset, struct salvaged_batch *out);
 #endif

@@ -29,8 +29,7 @@ static enum status described(const struct backup_target *t, enum status st) {
 
 /* ---- the folder ---- */
 
-static enum status refuse_name(void *user, int folder_fd, const char *name) {
-    (void)user, (void)folder_fd, (void)name;
+static enum status refuse_name(void *, int, const char *) {
     return ST_EXISTS;
 }
 

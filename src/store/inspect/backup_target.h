@@ -26,38 +26,38 @@ struct backup_target {
 };
 
 /* Take a new or empty folder. Release *t also after an error. ST_EXISTS; ST_INVALID: in the source. */
-enum status backup_target_init(struct backup_target *t, const char *path, int source_fd,
-                               struct store_error *error) MUST_USE;
+MUST_USE enum status backup_target_init(struct backup_target *t, const char *path, int source_fd,
+                                        struct store_error *error);
 
 /* An incomplete copy is removed. */
 void backup_target_release(struct backup_target *t);
 
 /* ST_NO_SPACE: writing `bytes` more would leave less than spare_bytes free. */
-enum status backup_target_check_room(const struct backup_target *t, int64_t bytes) MUST_USE;
+MUST_USE enum status backup_target_check_room(const struct backup_target *t, int64_t bytes);
 
 /* Copy a loaded file of committed offsets. */
-enum status backup_target_offsets(const struct backup_target *t, const struct offsets_file *from) MUST_USE;
+MUST_USE enum status backup_target_offsets(const struct backup_target *t, const struct offsets_file *from);
 
 /* Create the folder of a partition, with its empty files. */
-enum status backup_target_partition(const struct backup_target *t,
-                                    const struct partition_snapshot *p) MUST_USE;
+MUST_USE enum status backup_target_partition(const struct backup_target *t,
+                                             const struct partition_snapshot *p);
 
 /* Copy bytes of a segment; from 0 begins its file. ST_AGAIN, without a text: the source was cut. */
-enum status backup_target_append(struct backup_target *t, const struct segment_check *c, int64_t from,
-                                 int64_t to) MUST_USE;
+MUST_USE enum status backup_target_append(struct backup_target *t, const struct segment_check *c,
+                                          int64_t from, int64_t to);
 
 /* Continue the segment with its entries in the journal, which end at the position `end`. */
-enum status backup_target_replay(const struct backup_target *t, const struct journal_index *journal,
-                                 const struct journal_range *from, int64_t end) MUST_USE;
+MUST_USE enum status backup_target_replay(const struct backup_target *t, const struct journal_index *journal,
+                                          const struct journal_range *from, int64_t end);
 
 /* Close the segment's file after its check, and write its index. */
-enum status backup_target_end_segment(struct backup_target *t, const struct segment_check *c,
-                                      bool is_sealed) MUST_USE;
+MUST_USE enum status backup_target_end_segment(struct backup_target *t, const struct segment_check *c,
+                                               bool is_sealed);
 
 /* Remove a folder of the copy, if that folder exists. */
-enum status backup_target_remove(const struct backup_target *t, const char *folder) MUST_USE;
+MUST_USE enum status backup_target_remove(const struct backup_target *t, const char *folder);
 
 /* Write the catalog and the list, set owners and modes, sync all files, and mark the copy as complete. */
-enum status backup_target_finish(struct backup_target *t, const struct catalog_snapshot *catalog,
-                                 int32_t epoch) MUST_USE;
+MUST_USE enum status backup_target_finish(struct backup_target *t, const struct catalog_snapshot *catalog,
+                                          int32_t epoch);
 #endif

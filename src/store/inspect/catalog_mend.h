@@ -12,25 +12,25 @@
  * are removed, so that the start creates a new one.
  * may_lack_users  certificates whose name has ACLs but no user are locked out
  */
-enum status catalog_mend(struct catalog *c, const struct store_repair *rules, bool may_lack_users,
-                         bool *has_users_out) MUST_USE;
+MUST_USE enum status catalog_mend(struct catalog *c, const struct store_repair *rules, bool may_lack_users,
+                                  bool *has_users_out);
 
 /* The last step of catalog_mend: add the missing streams. first_name: for the stream 1. */
-enum status catalog_add_streams(struct catalog *c, const char *first_name) MUST_USE;
+MUST_USE enum status catalog_add_streams(struct catalog *c, const char *first_name);
 
 /* Whether the catalog has given this number to a topic that no longer exists. */
-enum status catalog_has_deleted(struct catalog *c, struct topic_number topic, bool *out) MUST_USE;
+MUST_USE enum status catalog_has_deleted(struct catalog *c, struct topic_number topic, bool *out);
 
 /* Whether a partition exists, or is listed for deletion. */
-enum status catalog_has_directory(struct catalog *c, struct topic_number topic, int32_t partition,
-                                  bool *out) MUST_USE;
+MUST_USE enum status catalog_has_directory(struct catalog *c, struct topic_number topic, int32_t partition,
+                                           bool *out);
 
 /* Take a topic, with its stream and settings, from another catalog, unless c has that number. */
-enum status catalog_copy_topic(struct catalog *from, struct topic_number topic, struct catalog *c) MUST_USE;
+MUST_USE enum status catalog_copy_topic(struct catalog *from, struct topic_number topic, struct catalog *c);
 
 /* Let a topic have at least so many partitions. An unknown topic gets a new name and id, and no retention. */
-enum status catalog_adopt(struct catalog *c, struct topic_number topic, int32_t partitions_count,
-                          char name_out[CATALOG_NAME_BYTES]) MUST_USE;
+MUST_USE enum status catalog_adopt(struct catalog *c, struct topic_number topic, int32_t partitions_count,
+                                   char name_out[CATALOG_NAME_BYTES]);
 
 /* False: both catalogs have a cluster id, and the ids differ. */
 bool catalog_is_related(struct catalog *a, struct catalog *b);

@@ -278,8 +278,8 @@ enum status catalog_adoption_add(struct catalog_adoption *a, struct topic_number
     if (a->count++ == 0) {
         /* The newer copy gets its other name only at the first change of the directory. */
         const bool is_copy_newer = catalog_copy_changes(w->dir_fd) > w->catalog.found.changes_count;
-        (void)!catalog_copy_load(w->dir_fd, is_copy_newer ? CATALOG_COPY_FILE : CATALOG_FORMER_FILE,
-                                 &a->former);
+        (void)catalog_copy_load(w->dir_fd, is_copy_newer ? CATALOG_COPY_FILE : CATALOG_FORMER_FILE,
+                                &a->former);
     }
 
     struct catalog *const others[] = {a->former.catalog, w->source ? w->source->catalog.catalog : NULL};

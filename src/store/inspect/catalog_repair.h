@@ -8,7 +8,7 @@
  * Set w->catalog to a usable catalog: the stored one, its copy, or the rows that are left. An error is described.
  * ST_INVALID: the catalog is of a newer version, or the backup is of another server.
  */
-enum status catalog_repair_run(struct folder_walk *w) MUST_USE;
+MUST_USE enum status catalog_repair_run(struct folder_walk *w);
 
 /* Adds partitions to w->catalog that have a directory. The caller sets the walk, and zeroes the rest. */
 struct catalog_adoption {
@@ -17,9 +17,9 @@ struct catalog_adoption {
     int64_t count;
 };
 
-enum status catalog_adoption_add(struct catalog_adoption *a, struct topic_number topic,
-                                 int32_t partition) MUST_USE;
+MUST_USE enum status catalog_adoption_add(struct catalog_adoption *a, struct topic_number topic,
+                                          int32_t partition);
 
 /* Store the additions if st is ST_OK, otherwise return st. Releases *a. */
-enum status catalog_adoption_finish(struct catalog_adoption *a, enum status st) MUST_USE;
+MUST_USE enum status catalog_adoption_finish(struct catalog_adoption *a, enum status st);
 #endif

@@ -72,10 +72,10 @@ void walk_note_group(const struct folder_walk *w, const struct offset_owner *own
 void walk_note_more_groups(const struct folder_walk *w, int64_t count);
 
 /* Describe an error at a path below the directory, unless it has a text already. Returns st. */
-enum status walk_failed(const struct folder_walk *w, enum status st, const char *path) MUST_USE;
+MUST_USE enum status walk_failed(const struct folder_walk *w, enum status st, const char *path);
 
 /* Release a snapshot and take it again. An error is described. */
-enum status walk_take_catalog(const struct folder_walk *w, struct catalog_snapshot *s) MUST_USE;
+MUST_USE enum status walk_take_catalog(const struct folder_walk *w, struct catalog_snapshot *s);
 
 /* Whether no server has used the directory since an orderly stop, so that no write can be unfinished. */
 bool walk_is_stopped(const struct folder_walk *w);
@@ -92,13 +92,13 @@ struct restored_copy {
 };
 
 /* store_backup, which has no `restored`. */
-enum status walk_copy(struct store_inspection *call, const char *target_dir,
-                      const struct restored_copy *restored) MUST_USE;
+MUST_USE enum status walk_copy(struct store_inspection *call, const char *target_dir,
+                               const struct restored_copy *restored);
 
 /* ---- walk_offsets.c ---- */
 
 /* Check offsets.log, and fill in w->offsets and w->commits. */
-enum status walk_offsets(struct folder_walk *w) MUST_USE;
+MUST_USE enum status walk_offsets(struct folder_walk *w);
 
 /* The commit after `last` (NULL: the first one) in the walk's partition. NULL: no more. */
 const struct walk_commit *walk_next_commit(const struct folder_walk *w, const struct walk_commit *last);
@@ -108,24 +108,24 @@ int64_t walk_committed_end(const struct folder_walk *w);
 
 /* ---- walk_partition.c ---- */
 
-enum status walk_journal(struct folder_walk *w) MUST_USE;
-enum status walk_partition(struct folder_walk *w) MUST_USE;
+MUST_USE enum status walk_journal(struct folder_walk *w);
+MUST_USE enum status walk_partition(struct folder_walk *w);
 
 /* ---- walk_selection.c ---- */
 
 /* Find the topic of call->selection, if any, and clear the faults that w->list has for other topics. */
-enum status walk_select(struct folder_walk *w) MUST_USE;
+MUST_USE enum status walk_select(struct folder_walk *w);
 
 bool walk_skips(const struct folder_walk *w, const struct catalog_topic *topic);
 
 /* ---- walk_strays.c ---- */
 
 /* Handle the faults that w->list shows, except missing and short segments. */
-enum status walk_listed_files(struct folder_walk *w) MUST_USE;
+MUST_USE enum status walk_listed_files(struct folder_walk *w);
 
 /* After the partitions: report the remaining faults of the list. A repair writes a new list. */
-enum status walk_finish_list(struct folder_walk *w) MUST_USE;
+MUST_USE enum status walk_finish_list(struct folder_walk *w);
 
 /* Report the partitions with segments that the catalog lacks. A repair adds them to w->catalog. */
-enum status walk_unknown_partitions(struct folder_walk *w) MUST_USE;
+MUST_USE enum status walk_unknown_partitions(struct folder_walk *w);
 #endif

@@ -5,5 +5,5 @@
 #include "store/inspect/folder_walk.h"
 
 /* Add them to the snapshot of the walk's partition, and remove the files that a plan sets aside. As file_status. */
-enum status missing_segments_find(const struct folder_walk *w, struct partition_snapshot *p) MUST_USE;
+MUST_USE enum status missing_segments_find(const struct folder_walk *w, struct partition_snapshot *p);
 #endif

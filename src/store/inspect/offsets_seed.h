@@ -8,5 +8,5 @@
  * Set f->seed to the value with which the most bytes are valid. Its present value is one of the candidates.
  * ST_INVALID: the header is valid, and of a newer version. Others as file_status.
  */
-enum status offsets_seed_find(struct offsets_file *f) MUST_USE;
+MUST_USE enum status offsets_seed_find(struct offsets_file *f);
 #endif

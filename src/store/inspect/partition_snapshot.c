@@ -77,8 +77,7 @@ static enum status add_marker(struct partition_snapshot *p, const char *name) {
     return ST_OK;
 }
 
-static enum status take_name(void *listing, int folder_fd, const char *name) {
-    (void)folder_fd;
+static enum status take_name(void *listing, int, const char *name) {
     struct snapshot_listing *l = listing;
     struct partition_snapshot *p = l->snapshot;
     const int64_t base = file_name_offset(name, SEGMENT_LOG), start = file_name_offset(name, PARTITION_START);

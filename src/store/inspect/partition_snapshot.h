@@ -33,14 +33,14 @@ struct partition_snapshot {
 };
 
 /* A missing folder is an empty partition. ST_AGAIN: the files change too often; as file_status. */
-enum status partition_snapshot_take(struct partition_snapshot *p) MUST_USE;
+MUST_USE enum status partition_snapshot_take(struct partition_snapshot *p);
 void partition_snapshot_release(struct partition_snapshot *p);
 
 /* Set s->fd of a segment beyond files_max. ST_AGAIN: the file was replaced or deleted; as file_status. */
-enum status partition_snapshot_open(const struct partition_snapshot *p, struct snapshot_segment *s) MUST_USE;
+MUST_USE enum status partition_snapshot_open(const struct partition_snapshot *p, struct snapshot_segment *s);
 
 /* Add a segment that has no file, unless one begins at this offset. ST_NO_MEMORY. */
-enum status partition_snapshot_add_missing(struct partition_snapshot *p, int64_t base_offset) MUST_USE;
+MUST_USE enum status partition_snapshot_add_missing(struct partition_snapshot *p, int64_t base_offset);
 
 /* The first segment after s that begins at the offset or later. NULL: there is none. */
 const struct snapshot_segment *partition_snapshot_next(const struct partition_snapshot *p,

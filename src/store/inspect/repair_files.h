@@ -21,33 +21,33 @@ struct repair_files {
 };
 
 /* A file that shows which user the server runs as. */
-enum status repair_files_owner(int dir_fd, struct stat *out) MUST_USE;
+MUST_USE enum status repair_files_owner(int dir_fd, struct stat *out);
 
 /*
  * Take the lock. With repair->applies, root gets the owner's file permissions until the release, which is also
  * needed after an error. ST_IN_USE; ST_READ_ONLY: the caller is another user.
  */
-enum status repair_files_init(struct repair_files *f, int dir_fd, struct store_repair *repair) MUST_USE;
+MUST_USE enum status repair_files_init(struct repair_files *f, int dir_fd, struct store_repair *repair);
 void repair_files_release(struct repair_files *f);
 
 /* Add a line to the report. The first one creates the directory of the originals. */
 void repair_files_report(struct repair_files *f, const char *line);
 
 /* Sync the report, and make the next start one after a crash. The next two calls include this one. */
-enum status repair_files_begin(struct repair_files *f) MUST_USE;
+MUST_USE enum status repair_files_begin(struct repair_files *f);
 
 /* Replace a file durably by a synced one in its directory. */
-enum status repair_files_replace(struct repair_files *f, const char *path, const char *new_path) MUST_USE;
+MUST_USE enum status repair_files_replace(struct repair_files *f, const char *path, const char *new_path);
 
 /* Move a file durably to the originals, if it exists. */
-enum status repair_files_set_aside(struct repair_files *f, const char *path) MUST_USE;
+MUST_USE enum status repair_files_set_aside(struct repair_files *f, const char *path);
 
 /* Leave an empty file among the originals, by which a later repair finds them. */
-enum status repair_files_mark(const struct repair_files *f, const char *mark) MUST_USE;
+MUST_USE enum status repair_files_mark(const struct repair_files *f, const char *mark);
 
 /* Open the latest directory of originals that has the mark. The caller closes *fd_out. ST_NOT_FOUND. */
-enum status repair_files_find(int dir_fd, const char *mark, int *fd_out) MUST_USE;
+MUST_USE enum status repair_files_find(int dir_fd, const char *mark, int *fd_out);
 
 /* Add a file to the originals, if it exists. The caller must not change it in place. */
-enum status repair_files_keep(const struct repair_files *f, const char *path) MUST_USE;
+MUST_USE enum status repair_files_keep(const struct repair_files *f, const char *path);
 #endif

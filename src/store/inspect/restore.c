@@ -196,8 +196,7 @@ static enum status create_directory(struct restore_run *r) {
                         r->restore->data_dir, store_cause(st));
 }
 
-static enum status refuse_content(void *user, int dir_fd, const char *name) {
-    (void)user, (void)dir_fd;
+static enum status refuse_content(void *, int, const char *name) {
     return strcmp(name, "lost+found") == 0 ? ST_OK : ST_EXISTS;
 }
 

@@ -29,7 +29,7 @@ static enum status load_marks(struct segment_check *c) {
     st = file_is_unreadable(st) ? ST_CORRUPT : st;
     c->is_index_damaged = st == ST_CORRUPT;
     if (st) /* the header may be valid */
-        (void)!index_load(dir_fd, path, c->segment->base_offset, NULL, &c->marks);
+        (void)index_load(dir_fd, path, c->segment->base_offset, NULL, &c->marks);
 
     /* After compaction, the index describes the new file. */
     if (!c->segment->is_missing && !partition_snapshot_is_current(c->partition, c->segment))

@@ -25,5 +25,5 @@ struct segment_check {
 };
 
 /* Damage is a result, not an error. Statuses as file_status, and those of `passed`. */
-enum status segment_check_run(struct segment_check *c) MUST_USE;
+MUST_USE enum status segment_check_run(struct segment_check *c);
 #endif

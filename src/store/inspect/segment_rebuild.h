@@ -26,5 +26,5 @@ struct segment_rebuild {
     struct batch_header previous;       /* the last batch with records; zeroed: none */
 };
 
-enum status segment_rebuild_run(struct segment_rebuild *r) MUST_USE;
+MUST_USE enum status segment_rebuild_run(struct segment_rebuild *r);
 #endif

@@ -43,7 +43,7 @@ static enum status salvage_sources(const struct segment_repair *r, struct segmen
         .offsets_end = offsets_end_of(c, c->size_bytes),
     };
 
-    (void)!journal_index_apply(&w->journal, &file->segment, -1, &journaled_end);
+    (void)journal_index_apply(&w->journal, &file->segment, -1, &journaled_end);
     if (journaled_end <= c->end.position || !journal_index_is_current(&w->journal, w->dir_fd))
         return segment_salvage_run(file);
 
@@ -84,7 +84,7 @@ static bool is_unused_last(const struct folder_walk *w, const struct partition_s
         return false;
 
     partition_snapshot_path(p, s, SEGMENT_INDEX, path);
-    (void)!index_load(p->dir_fd, path, s->base_offset, NULL, &marks);
+    (void)index_load(p->dir_fd, path, s->base_offset, NULL, &marks);
     return marks.written.position == 0 && !journal_index_first(&w->journal, &entries);
 }
 

@@ -21,8 +21,8 @@ struct segment_repair {
 };
 
 /* Statuses as segment_rebuild_run. */
-enum status segment_repair_run(struct segment_repair *r, enum segment_action action) MUST_USE;
+MUST_USE enum status segment_repair_run(struct segment_repair *r, enum segment_action action);
 
 /* Move a segment's files to the originals, if the walk is a repair that is applied. As file_status. */
-enum status segment_repair_set_aside(const struct folder_walk *w, int64_t base_offset) MUST_USE;
+MUST_USE enum status segment_repair_set_aside(const struct folder_walk *w, int64_t base_offset);
 #endif

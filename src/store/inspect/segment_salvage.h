@@ -35,13 +35,13 @@ struct segment_salvage {
 };
 
 /* Read the file from `checked` on. Release *s also after an error. Statuses as the next call. */
-enum status segment_salvage_run(struct segment_salvage *s) MUST_USE;
+MUST_USE enum status segment_salvage_run(struct segment_salvage *s);
 void segment_salvage_release(struct segment_salvage *s);
 
 /*
  * The first valid batch that ends after the offset. Ascending offsets are the fastest.
  * ST_AGAIN: a batch that was valid is not valid now, or a server has reused the journal. Others as file_status.
  */
-enum status segment_salvage_read(struct segment_salvage *s, int64_t offset,
-                                 struct salvaged_batch *out) MUST_USE;
+MUST_USE enum status segment_salvage_read(struct segment_salvage *s, int64_t offset,
+                                          struct salvaged_batch *out);
 #endif

@@ -26,13 +26,13 @@ struct segment_writer {
 };
 
 /* Add the next batch. may_roll: it may begin another segment. ST_TOO_BIG: it does not fit, and may not. */
-enum status segment_writer_put(struct segment_writer *w, const struct store_batch *b, bool may_roll) MUST_USE;
+MUST_USE enum status segment_writer_put(struct segment_writer *w, const struct store_batch *b, bool may_roll);
 
 /*
  * Sync the segments, and give them their names. end: the offset after the batches, if any.
  * If no segment begins there, an empty one is added. So a start ignores the old file's journal entries.
  */
-enum status segment_writer_finish(struct segment_writer *w, int64_t end) MUST_USE;
+MUST_USE enum status segment_writer_finish(struct segment_writer *w, int64_t end);
 
 /* Deletes unfinished files. */
 void segment_writer_release(struct segment_writer *w);

@@ -45,7 +45,7 @@ static enum status measure_topic(void *walk, const struct catalog_topic *topic) 
 
     for (int32_t i = 0; i < topic->partitions_count; i++) {
         go_to(w, topic, i);
-        (void)!file_each_name(w->dir_fd, w->folder, measure_file, w); /* walk_partition reports errors */
+        (void)file_each_name(w->dir_fd, w->folder, measure_file, w); /* walk_partition reports errors */
     }
     return ST_OK;
 }
@@ -128,7 +128,7 @@ static enum status walk_init(struct folder_walk *w, struct store_inspection *cal
     offset_table_init(&w->offsets, offsets_seed());
     enum status st = file_open(AT_FDCWD, call->data_dir, O_RDONLY | O_DIRECTORY, &w->dir_fd);
     if (!st && !repair) /* a missing catalog is reported below */
-        (void)!file_open(w->dir_fd, CATALOG_FILE, O_PATH, &w->catalog_fd);
+        (void)file_open(w->dir_fd, CATALOG_FILE, O_PATH, &w->catalog_fd);
     if (!st)
         st = check_no_restore(w);
     if (!st)

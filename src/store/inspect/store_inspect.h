@@ -52,14 +52,14 @@ struct store_inspection {
 };
 
 /* Check all files. ST_OK also with damaged_count > 0; another status means that the check is incomplete. */
-enum status store_verify(struct store_inspection *call) MUST_USE;
+MUST_USE enum status store_verify(struct store_inspection *call);
 
 /*
  * Write a checked copy into a new or empty folder, and sync it. After an error the copy is removed. With
  * damaged_count > 0 the copy is sound, but lacks what the lines name.
  * ST_EXISTS, ST_INVALID: the target is refused; ST_CORRUPT: the catalog is damaged; ST_NO_SPACE; ST_IO.
  */
-enum status store_backup(struct store_inspection *call, const char *target_dir) MUST_USE;
+MUST_USE enum status store_backup(struct store_inspection *call, const char *target_dir);
 
 /* The further arguments and results of store_repair. Texts are borrowed. */
 struct store_repair {
@@ -81,7 +81,7 @@ struct store_repair {
  * ST_IN_USE: a server has the lock; ST_INVALID: the backup is refused, or a file is of a newer version;
  * ST_READ_ONLY: the caller is neither root nor the owner; others as store_backup.
  */
-enum status store_repair(struct store_inspection *call, struct store_repair *repair) MUST_USE;
+MUST_USE enum status store_repair(struct store_inspection *call, struct store_repair *repair);
 
 /* The further argument and the results of store_restore. */
 struct store_restore {
@@ -101,5 +101,5 @@ struct store_restore {
  * ST_IN_USE: a server has the lock; ST_CORRUPT: of the backup; ST_INVALID: a path is refused; ST_NO_SPACE;
  * ST_READ_ONLY: the caller lacks a permission; ST_NOT_FOUND: no backup; ST_IO.
  */
-enum status store_restore(struct store_inspection *call, struct store_restore *restore) MUST_USE;
+MUST_USE enum status store_restore(struct store_inspection *call, struct store_restore *restore);
 #endif

@@ -27,13 +27,13 @@ struct journal_range {
 /* The name of a file has the seed of its checksums. So a new name makes all blocks in the file invalid. */
 void journal_name(uint64_t seed, char out[JOURNAL_NAME_BYTES]);
 /* False: not the name of a journal file. */
-bool journal_seed_of_name(const char *name, uint64_t *seed_out) MUST_USE;
+MUST_USE bool journal_seed_of_name(const char *name, uint64_t *seed_out);
 
 /* Write the header of an entry. The bytes of the range follow it. */
 void journal_entry_write(uint8_t out[JOURNAL_ENTRY_HEADER_BYTES], const struct journal_range *range);
 
 /* Read the entry at the start of *entries, and move *entries past it. False: there is no whole entry. */
-bool journal_entry_read(struct bytes *entries, struct journal_range *out) MUST_USE;
+MUST_USE bool journal_entry_read(struct bytes *entries, struct journal_range *out);
 
 /* The size of a block with `used` bytes, including its header. */
 static inline int32_t journal_block_bytes(int32_t used) {
@@ -47,9 +47,9 @@ void journal_block_finish(uint8_t *block, int32_t used, uint64_t seed, int64_t p
 int32_t journal_block_used(const uint8_t header[JOURNAL_BLOCK_HEADER_BYTES]);
 
 /* Whether a block with `used` bytes was written completely, with this seed and at this position. */
-bool journal_block_is_good(const uint8_t *block, int32_t used, uint64_t seed, int64_t position) MUST_USE;
+MUST_USE bool journal_block_is_good(const uint8_t *block, int32_t used, uint64_t seed, int64_t position);
 
 /* Whether an invalid block was written with this seed and at this position, and not in an earlier use of the file. */
-bool journal_block_was_begun(const uint8_t header[JOURNAL_BLOCK_HEADER_BYTES], uint64_t seed,
-                             int64_t position) MUST_USE;
+MUST_USE bool journal_block_was_begun(const uint8_t header[JOURNAL_BLOCK_HEADER_BYTES], uint64_t seed,
+                                      int64_t position);
 #endif

@@ -31,7 +31,7 @@ struct journal_index {
 };
 
 /* Read all journal files into an empty index. Release it also after an error. Statuses as file_status. */
-enum status journal_index_load(struct journal_index *x, int dir_fd) MUST_USE;
+MUST_USE enum status journal_index_load(struct journal_index *x, int dir_fd);
 void journal_index_release(struct journal_index *x);
 
 /* False: a server has recycled or deleted a file since the load. */
@@ -45,14 +45,14 @@ bool journal_index_is_current(const struct journal_index *x, int dir_fd);
  * end_out  the position after the last entry, at least from->position. Also set after an error
  * ST_CORRUPT: all entries were written, but there is a gap before one of them. Others as file_status.
  */
-enum status journal_index_apply(const struct journal_index *x, const struct journal_range *from, int fd,
-                                int64_t *end_out) MUST_USE;
+MUST_USE enum status journal_index_apply(const struct journal_index *x, const struct journal_range *from,
+                                         int fd, int64_t *end_out);
 
 /* The first entry of the same partition that does not come before this range. NULL: there is none. */
 const struct journal_range *journal_index_first(const struct journal_index *x,
                                                 const struct journal_range *from);
 
 /* `bytes` has this range of a segment. Overwrite the parts that have entries. Statuses as file_status. */
-enum status journal_index_overlay(const struct journal_index *x, const struct journal_range *range,
-                                  uint8_t *bytes) MUST_USE;
+MUST_USE enum status journal_index_overlay(const struct journal_index *x, const struct journal_range *range,
+                                           uint8_t *bytes);
 #endif

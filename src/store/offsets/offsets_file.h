@@ -38,23 +38,23 @@ struct offsets_entry {
 };
 
 /* Add a record. ST_TOO_BIG: over OFFSETS_ENTRY_BYTES_MAX; ST_NO_MEMORY. */
-enum status offsets_entry_set(struct offsets_entry *e, const struct store_offset *o) MUST_USE;
-enum status offsets_entry_remove(struct offsets_entry *e, const struct offset_match *m) MUST_USE;
+MUST_USE enum status offsets_entry_set(struct offsets_entry *e, const struct store_offset *o);
+MUST_USE enum status offsets_entry_remove(struct offsets_entry *e, const struct offset_match *m);
 void offsets_entry_clear(struct offsets_entry *e); /* keeps the memory */
 void offsets_entry_release(struct offsets_entry *e);
 
 /* Append the entry and move f->end. synced: position in f up to which everything is synced. After an error the caller cuts off what is behind f->end. */
-enum status offsets_file_append(struct offsets_file *f, const struct offsets_entry *e,
-                                int64_t synced) MUST_USE;
+MUST_USE enum status offsets_file_append(struct offsets_file *f, const struct offsets_entry *e,
+                                         int64_t synced);
 
 /* Create OFFSETS_FILE_NEW, without a header yet. */
-enum status offsets_file_make(int dir_fd, uint64_t seed, struct offsets_file *out) MUST_USE;
+MUST_USE enum status offsets_file_make(int dir_fd, uint64_t seed, struct offsets_file *out);
 /* Write the header, which says that everything up to f->end was synced, and sync. */
-enum status offsets_file_finish(struct offsets_file *f) MUST_USE;
+MUST_USE enum status offsets_file_finish(struct offsets_file *f);
 
 /* Append the entries in [position, end) of `from` to `to`. ST_CORRUPT: one fails its check. */
-enum status offsets_file_copy(const struct offsets_file *from, int64_t position, int64_t end,
-                              struct offsets_file *to) MUST_USE;
+MUST_USE enum status offsets_file_copy(const struct offsets_file *from, int64_t position, int64_t end,
+                                       struct offsets_file *to);
 
 struct offsets_load {
     enum status (*apply)(void *user, const struct offsets_change *change);
@@ -67,7 +67,7 @@ struct offsets_load {
 };
 
 /* Read the file, and call apply for each change. Sets f->seed and f->end. ST_CORRUPT; ST_IO; ST_NO_MEMORY; as apply. */
-enum status offsets_file_load(struct offsets_file *f, struct offsets_load *load) MUST_USE;
+MUST_USE enum status offsets_file_load(struct offsets_file *f, struct offsets_load *load);
 
 struct offsets_salvage {
     struct offsets_load valid;       /* its apply gets the changes of the valid entries */
@@ -76,5 +76,5 @@ struct offsets_salvage {
 };
 
 /* Read all entries that are valid with f->seed, also behind corruption. ST_IO; ST_NO_MEMORY; as apply. */
-enum status offsets_file_salvage(const struct offsets_file *f, struct offsets_salvage *s) MUST_USE;
+MUST_USE enum status offsets_file_salvage(const struct offsets_file *f, struct offsets_salvage *s);
 #endif

@@ -59,12 +59,12 @@ void offset_table_release(struct offset_table *t);
 /* NULL: none. */
 struct offset_owner *offset_table_owner(const struct offset_table *t, struct str name);
 /* Find the owner, or add it. NULL: out of memory. */
-struct offset_owner *offset_table_ensure_owner(struct offset_table *t, struct str name) MUST_USE;
+MUST_USE struct offset_owner *offset_table_ensure_owner(struct offset_table *t, struct str name);
 /* Remove the owner if it has no offsets. */
 void offset_table_drop_if_empty(struct offset_table *t, struct offset_owner *owner);
 
 /* An offset that is not in the table yet (mem_free). NULL: out of memory. */
-struct offset_node *offset_node_new(const struct store_offset *o) MUST_USE;
+MUST_USE struct offset_node *offset_node_new(const struct store_offset *o);
 int64_t offset_node_bytes(const struct offset_node *n); /* in memory, approximately */
 
 /* Add the offset, or replace the old one. Takes over node. */
@@ -81,12 +81,12 @@ const struct uuid *offset_owner_next_topic(const struct offset_owner *owner, con
 
 void offset_view(const struct offset_owner *owner, const struct offset_node *n, struct store_offset *out);
 /* Call fn in order. A status other than ST_OK ends the iteration and is returned. */
-enum status offset_owner_each(const struct offset_owner *owner, offset_fn *fn, void *user) MUST_USE;
+MUST_USE enum status offset_owner_each(const struct offset_owner *owner, offset_fn *fn, void *user);
 
 /*
  * Iterate over all offsets in pieces: begin, then continue until ST_OK. fn ends a piece with ST_AGAIN after it has used its offset. The table may change between pieces:
  * an offset that exists all the time is passed once, others maybe.
  */
 void offset_table_begin(struct offset_table *t);
-enum status offset_table_continue(struct offset_table *t, offset_fn *fn, void *user) MUST_USE;
+MUST_USE enum status offset_table_continue(struct offset_table *t, offset_fn *fn, void *user);
 #endif

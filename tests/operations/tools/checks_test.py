@@ -94,7 +94,7 @@ class Checks(unittest.TestCase):
 
     def test_layers_refuses_a_declaration_of_a_function_of_another_folder(self):
         self.plant("src/net/x.c", "int *net_two(int x,\n             int y) {\n    return 0;\n}\n")
-        self.plant("src/base/up.h", "int *net_two(int x,\n             int y) MUST_USE; /* { */\n")
+        self.plant("src/base/up.h", "MUST_USE int *net_two(int x,\n                      int y); /* { */\n")
         self.fails("check_layers", "src/base/up.h:1: net_two is defined in net")
 
     def test_layers_lets_only_tests_include_a_folder_named_testing(self):

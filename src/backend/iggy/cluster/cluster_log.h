@@ -19,12 +19,12 @@
 struct cluster_log;
 
 /* Before the loops run; cluster_log_join starts the log. Sets the backend's coordination. ST_NO_MEMORY. */
-enum status cluster_log_new(struct bridge_loop *l, struct cluster_log **out) MUST_USE;
+MUST_USE enum status cluster_log_new(struct bridge_loop *l, struct cluster_log **out);
 void cluster_log_free(struct cluster_log *log); /* after the loops have stopped; takes NULL */
 
 /* As iggy_backend_join and iggy_backend_leave. Both block, so do not call them on a loop. */
-enum status cluster_log_join(struct cluster_log *log, const struct iggy_membership *membership,
-                             char reason_out[512]) MUST_USE;
+MUST_USE enum status cluster_log_join(struct cluster_log *log, const struct iggy_membership *membership,
+                                      char reason_out[512]);
 void cluster_log_leave(struct cluster_log *log);
 
 /* Whether Iggy has confirmed this gateway's place in the list lately. Any thread, as the next three. */

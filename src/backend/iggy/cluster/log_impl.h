@@ -122,7 +122,7 @@ void log_check_loss(struct cluster_log *log, int64_t now_ms);
 
 /* ---- coordination.c ---- */
 
-enum status log_coordination_init(struct cluster_log *log) MUST_USE; /* ST_NO_MEMORY */
+MUST_USE enum status log_coordination_init(struct cluster_log *log); /* ST_NO_MEMORY */
 void log_coordination_release(struct cluster_log *log);
 
 /* Passes the stored groups of a slot to the coordinator, if the slot has a tenure and they are not there. */

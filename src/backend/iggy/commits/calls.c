@@ -441,8 +441,7 @@ void commits_commit_op(struct backend *b, struct backend_commit *call) {
                                         .parts_count = call->parts_count});
 }
 
-static void deletion_add(void *edit, struct str group, const struct commit_entry *e) {
-    (void)group;
+static void deletion_add(void *edit, struct str, const struct commit_entry *e) {
     if (e->key.kind == ENTRY_OFFSET) /* its note stays until the mirror has deleted the offset, too */
         edit_delete(edit, e->key);
 }
@@ -493,10 +492,9 @@ struct commits_reading {
     int64_t wall_ms, emptied_wall_ms;
 };
 
-static void reading_add(void *user, struct str group, const struct commit_entry *e) {
+static void reading_add(void *user, struct str, const struct commit_entry *e) {
     const struct commits_reading *r = user;
     struct backend_committed *out = r->out;
-    (void)group;
     if (e->key.kind != ENTRY_OFFSET || out->status)
         return;
 

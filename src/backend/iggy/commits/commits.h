@@ -18,7 +18,7 @@
 #include "backend/iggy/core/iggy_impl.h"
 
 /* Sets the hooks of the log, so call it before the loops run. ST_NO_MEMORY. */
-enum status commits_new(struct cluster_log *log, struct commits **out) MUST_USE;
+MUST_USE enum status commits_new(struct cluster_log *log, struct commits **out);
 void commits_free(struct commits *c); /* after the loops have stopped; takes NULL */
 
 /*

@@ -148,14 +148,14 @@ void import_run(struct commits *c);
 /* ---- held.c. The kind of a key is ignored ---- */
 
 /* A set of offsets of one group: all with is_whole, else none. Copies the name. NULL: no memory. */
-struct held_group *held_group_new(struct str name, bool is_whole) MUST_USE;
+MUST_USE struct held_group *held_group_new(struct str name, bool is_whole);
 void held_group_free(struct held_group *g); /* takes NULL */
 
 /* Adds an offset to the set, or removes it. ST_NO_MEMORY: the set is unchanged. */
-enum status held_group_set(struct held_group *g, struct entry_key key, bool is_held) MUST_USE;
+MUST_USE enum status held_group_set(struct held_group *g, struct entry_key key, bool is_held);
 
 /* Before the slot opens, once for each group: holds these offsets. Takes g, also with ST_NO_MEMORY. */
-enum status held_add(struct commits_slot *s, struct held_group *g) MUST_USE;
+MUST_USE enum status held_add(struct commits_slot *s, struct held_group *g);
 
 /* Releases the offsets of the group that are not in g, which is not whole. Takes g. False: none. */
 bool held_narrow(struct commits_slot *s, struct held_group *g);

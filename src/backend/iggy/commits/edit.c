@@ -55,8 +55,7 @@ void entries_of_group(const struct cluster_log *log, struct str group, entries_f
     group_visit(slot_table_find(cluster_log_table(log, cluster_slot_of(group)), group), fn, user);
 }
 
-static void offset_count(void *count, struct str group, const struct commit_entry *e) {
-    (void)group;
+static void offset_count(void *count, struct str, const struct commit_entry *e) {
     *(int32_t *)count += e->key.kind == ENTRY_OFFSET;
 }
 

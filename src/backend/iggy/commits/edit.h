@@ -10,8 +10,8 @@
 /* ---- reading. Texts are valid until the caller returns to the loop ---- */
 
 /* False: the log has no such entry. */
-bool entries_get(const struct cluster_log *log, struct str group, struct entry_key key,
-                 struct commit_entry *out) MUST_USE;
+MUST_USE bool entries_get(const struct cluster_log *log, struct str group, struct entry_key key,
+                          struct commit_entry *out);
 
 /* Of the partition in the key, whose kind is ignored. Without an entry: NO_OFFSET, NOTE_BLANK. */
 int64_t entries_offset(const struct cluster_log *log, struct str group, struct entry_key key);

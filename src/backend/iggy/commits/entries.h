@@ -44,5 +44,5 @@ int32_t entry_value_bytes(const struct commit_entry *e);
 void entry_value_write(const struct commit_entry *e, uint8_t *out);
 
 /* The texts of `out` borrow from the value. False: an unknown kind or version, or damaged bytes. */
-bool entry_parse(struct bytes key, struct bytes value, struct commit_entry *out) MUST_USE;
+MUST_USE bool entry_parse(struct bytes key, struct bytes value, struct commit_entry *out);
 #endif

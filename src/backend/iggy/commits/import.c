@@ -168,9 +168,8 @@ static void partition_compare(struct import_group *g, struct str group,
     g->import->taken_count += value != logged;
 }
 
-static void entry_find_wipe(void *user, struct str group, const struct commit_entry *e) {
+static void entry_find_wipe(void *user, struct str, const struct commit_entry *e) {
     struct import_group *g = user;
-    (void)group;
     g->may_be_wiped |= e->key.kind == ENTRY_NOTE && note_doubts(&e->note, NO_OFFSET);
 }
 

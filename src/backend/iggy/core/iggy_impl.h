@@ -148,15 +148,15 @@ struct call_pause {
 };
 
 /* `again` runs at due_ms (monotonic), or when the loop stops. False: it is stopping, or there is no memory. */
-bool call_pause_start(struct bridge_loop *l, struct call_pause *pause, int64_t due_ms,
-                      call_pause_fn *again) MUST_USE;
+MUST_USE bool call_pause_start(struct bridge_loop *l, struct call_pause *pause, int64_t due_ms,
+                               call_pause_fn *again);
 
 /*
  * Whether a step of the call that has ended with *st is repeated, because of call->waits_unless. Then `again`
  * runs after a pause. Otherwise *st is final: at the deadline of such a call, ST_UNAVAILABLE becomes ST_TIMED_OUT.
  */
-bool bridge_repeats(struct bridge_loop *l, const struct backend_call *call, enum status *st,
-                    struct call_pause *pause, call_pause_fn *again) MUST_USE;
+MUST_USE bool bridge_repeats(struct bridge_loop *l, const struct backend_call *call, enum status *st,
+                             struct call_pause *pause, call_pause_fn *again);
 
 /* When the loop stops: each step that pauses gets its last attempt now. */
 void bridge_end_pauses(struct bridge_loop *l);

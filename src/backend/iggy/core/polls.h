@@ -91,7 +91,7 @@ void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct i
  * The response, as bridge_status. page_out is valid until the request is released. Of a response that is too
  * large, the page has the first messages. ST_TOO_BIG, which is logged: not even one message fits (D2-80).
  */
-enum status poll_result(const struct poll_request *p, struct message_page *page_out) MUST_USE;
+MUST_USE enum status poll_result(const struct poll_request *p, struct message_page *page_out);
 
 /* Logs that the first message of the truncated response to r does not fit. offset -1: it is not known. */
 void poll_report_too_big(const struct iggy_request *r, struct str topic, uint32_t partition, int64_t offset);
@@ -106,7 +106,7 @@ struct page_iter {
     struct iggy_messages_iter messages;
 };
 /* ST_NOT_FOUND: there are no more. Any other error: the header of a batch is malformed. After a malformed message, the next batch follows. offset_out: of the message. */
-enum status page_next(struct page_iter *i, struct iggy_message *out, uint64_t *offset_out) MUST_USE;
+MUST_USE enum status page_next(struct page_iter *i, struct iggy_message *out, uint64_t *offset_out);
 
 /* Ends the page before the first batch that does not continue the offsets of the previous one. */
 void page_cut_at_hole(struct message_page *page);
@@ -117,7 +117,7 @@ struct page_head {
     uint64_t appended_us; /* by the server's clock */
 };
 /* False: the page is empty, or begins with a malformed batch. */
-bool page_head(const struct message_page *page, struct page_head *out) MUST_USE;
+MUST_USE bool page_head(const struct message_page *page, struct page_head *out);
 
 /* The offset after the last message of the page; -1: the page is empty. */
 int64_t page_next_offset(const struct message_page *page);

@@ -16,7 +16,7 @@ struct topic_send {
 void topic_send_init(struct topic_send *send, const struct iggy_place *place, uint32_t partition);
 
 /* Copies a message. headers: the user headers, or empty. After an error the earlier messages stay. */
-enum status topic_send_add(struct topic_send *send, struct bytes payload, struct bytes headers) MUST_USE;
+MUST_USE enum status topic_send_add(struct topic_send *send, struct bytes payload, struct bytes headers);
 
 /* The body of the request, valid until the release. At least one message must have been added. */
 const struct iggy_send_messages_req *topic_send_finish(struct topic_send *send);

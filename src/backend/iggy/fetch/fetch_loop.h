@@ -30,7 +30,7 @@ struct fetch_loop {
 };
 
 /* Before the loops run. ST_NO_MEMORY. */
-enum status fetch_loop_new(struct bridge_loop *l, struct fetch_loop **out) MUST_USE;
+MUST_USE enum status fetch_loop_new(struct bridge_loop *l, struct fetch_loop **out);
 
 /* On any thread, after the loops have stopped. Takes NULL. */
 void fetch_loop_free(struct fetch_loop *f);

@@ -26,7 +26,7 @@ struct fresh_lookup {
  * True: the cached metadata are recent enough and may be used; topic.metadata is set, and `done` does not
  * follow.
  */
-bool fresh_look_up(struct bridge_loop *l, struct fresh_lookup *lookup, op_fn *done) MUST_USE;
+MUST_USE bool fresh_look_up(struct bridge_loop *l, struct fresh_lookup *lookup, op_fn *done);
 
 /* Whether listings would serve this quiet topic now, if it got no wait at the server (D2-98). */
 bool listing_replaces_wait(struct bridge_loop *l, const struct topic_metadata *m);

@@ -218,8 +218,7 @@ TEST(a_quiet_topic_gets_a_wait_after_a_listing_has_failed) { /* D2-98 */
     check_gets_a_wait(before);
 }
 
-static void loop_list_many_topics(struct bridge_loop *l, void *unused) {
-    (void)unused;
+static void loop_list_many_topics(struct bridge_loop *l, void *) {
     l->fetch->listed_count = 30000;
 }
 
@@ -234,16 +233,14 @@ TEST(a_quiet_topic_gets_a_wait_if_too_few_topics_are_read_for_a_listing) { /* D2
 static struct fresh_lookup lookup;
 static sem_t looked_up;
 
-static void on_looked_up(struct op *op) {
-    (void)op;
+static void on_looked_up(struct op *) {
     metadata_unref(lookup.topic.metadata);
     sem_post(&looked_up);
 }
 
-static void look_up_briefly(struct bridge_loop *l, void *unused) {
+static void look_up_briefly(struct bridge_loop *l, void *) {
     const int64_t now_ms = loop_now_ms(l->loop);
     struct topic_metadata *m = metadata_cached(l, STR("t"), NULL);
-    (void)unused;
     m->requested_ms -= METADATA_FRESH_MS;
     m->growth = GROWTH_NONE;
     m->lacks_wait = true;

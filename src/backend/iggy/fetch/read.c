@@ -97,7 +97,7 @@ static void round_on_patience(struct timer *timer);
 /* Without memory for the timer, the deadlines of the requests end the round. */
 static void round_limit_wait(struct reading *r, int64_t due_ms) {
     if (r->patience.place == 0 || due_ms < r->patience.due_ms)
-        (void)!timer_set(loop_timers(r->loop->loop), &r->patience, round_on_patience, due_ms);
+        (void)timer_set(loop_timers(r->loop->loop), &r->patience, round_on_patience, due_ms);
 }
 
 /* Polls of a topic all go to one node, so they are late only together. */
@@ -272,8 +272,7 @@ bool reading_resume(struct reading *r) {
     return false;
 }
 
-void iggy_read_release_op(struct backend *backend, struct backend_read *call) {
-    (void)backend;
+void iggy_read_release_op(struct backend *, struct backend_read *call) {
     struct reading *r = call->backend_state;
     if (!r)
         return;

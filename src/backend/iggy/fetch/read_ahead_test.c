@@ -187,8 +187,7 @@ TEST(random_reads_are_not_prefetched) {
     }
 }
 
-static void forget_topic(struct bridge_loop *l, void *arg) {
-    (void)arg;
+static void forget_topic(struct bridge_loop *l, void *) {
     metadata_invalidate(l->bridge, STR("t"));
 }
 
@@ -225,8 +224,7 @@ TEST(a_page_whose_prefetch_failed_is_requested_again) {
     }
 }
 
-static void note_free(struct bridge_loop *l, void *arg) {
-    (void)l;
+static void note_free(struct bridge_loop *, void *arg) {
     *(int64_t *)arg = budget_free_bytes(rig.budget);
 }
 

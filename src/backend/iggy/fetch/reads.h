@@ -138,7 +138,7 @@ void reading_note_delay(struct reading *r);
 int32_t read_topic_backlogs(const struct read_topic *t);
 
 /* Each op of a topic or part begins with this. False: the reading was released, and may be freed now. */
-bool reading_resume(struct reading *r) MUST_USE;
+MUST_USE bool reading_resume(struct reading *r);
 
 /* And it ends with this, which may end the round. */
 void reading_rest(struct reading *r);
@@ -175,7 +175,7 @@ enum codec read_topic_codec(const struct read_topic *t);
  * Before the claims of a topic that has metadata. True: the settings of topics are read first, and
  * read_topic_ask follows.
  */
-bool read_topic_awaits_settings(struct read_topic *t) MUST_USE;
+MUST_USE bool read_topic_awaits_settings(struct read_topic *t);
 
 /* ---- read_part.c ---- */
 
@@ -221,7 +221,7 @@ void read_part_leave(struct read_part *p);
 void read_part_find_position(struct read_part *p);
 
 /* Takes the outcome of a part. True: a poll validates its position, and the part is answered after that. */
-bool read_part_validate(struct read_part *p) MUST_USE;
+MUST_USE bool read_part_validate(struct read_part *p);
 
 /* For the next Fetch. last: as in read_part_served. */
 void read_part_keep_position(struct read_part *p, const struct chunk *last);

@@ -31,7 +31,7 @@ void resets_add(struct fetch_loop *f, struct cache_key key, const struct positio
 void resets_add_start(struct fetch_loop *f, struct cache_key key, int64_t start);
 
 /* False: the consumer has no reset of the last RESET_US_MAX. */
-bool resets_find(const struct fetch_loop *f, struct cache_key key, struct reset_target *out) MUST_USE;
+MUST_USE bool resets_find(const struct fetch_loop *f, struct cache_key key, struct reset_target *out);
 
 /* The consumer has fetched another offset. Later ends are the true ones. */
 void resets_remove(struct fetch_loop *f, struct cache_key key);

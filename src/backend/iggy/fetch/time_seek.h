@@ -15,7 +15,6 @@
 #ifndef BACKEND_IGGY_FETCH_TIME_SEEK_H
 #define BACKEND_IGGY_FETCH_TIME_SEEK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define TIME_STRIDES_COUNT 32 /* the longest stride is this fraction of the partition's messages */

@@ -61,6 +61,6 @@ void external_offsets_start(struct bridge_loop *l, struct external_offsets_call 
 /* Whether the server has external groups, and their names have room for this id (D12-9). len -1: any id. */
 bool external_offsets_supported(const struct bridge_loop *l, struct str group);
 
-enum status external_offsets_new(struct external_offsets **out) MUST_USE;
+MUST_USE enum status external_offsets_new(struct external_offsets **out);
 void external_offsets_free(struct external_offsets *all); /* takes NULL */
 #endif

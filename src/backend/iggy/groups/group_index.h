@@ -44,6 +44,6 @@ const struct scanned_group *group_index_find(const struct group_index *index, st
 void group_index_unref(struct group_index *index); /* takes nullptr */
 
 /* One for each loop. ST_NO_MEMORY. */
-enum status group_indexer_new(struct bridge_loop *l, struct group_indexer **out) MUST_USE;
+MUST_USE enum status group_indexer_new(struct bridge_loop *l, struct group_indexer **out);
 void group_indexer_free(struct group_indexer *indexer); /* after the loop has stopped; takes nullptr */
 #endif

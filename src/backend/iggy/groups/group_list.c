@@ -49,8 +49,7 @@ static void groups_end(struct stored_groups_job *job, enum status st) {
 
 /* Ends offsets_table_each with ST_EXISTS at the first entry of an existing partition. */
 static enum status entry_exists(void *listing, const struct topic_incarnation *topic, uint32_t partition,
-                                int64_t offset) {
-    (void)offset;
+                                int64_t) {
     return offsets_listed_topic(listing, topic, partition) ? ST_EXISTS : ST_OK;
 }
 

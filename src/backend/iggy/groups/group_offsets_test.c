@@ -494,8 +494,7 @@ TEST(commits_into_the_topic_keep_their_order) {
     rig_close(&rig);
 }
 
-static void forget_offsets_topic(struct bridge_loop *l, void *arg) {
-    (void)arg;
+static void forget_offsets_topic(struct bridge_loop *l, void *) {
     metadata_invalidate(l->bridge, STR(OFFSETS_TOPIC));
 }
 

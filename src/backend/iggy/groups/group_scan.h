@@ -68,5 +68,5 @@ struct group_scan {
 void group_scan_start(struct bridge_loop *l, struct group_scan *s, op_fn *done);
 
 /* Adds a copy of the name to s->names, unless it is there. NULL: no memory. */
-struct scanned_group *group_scan_add_name(struct group_scan *s, struct str name) MUST_USE;
+MUST_USE struct scanned_group *group_scan_add_name(struct group_scan *s, struct str name);
 #endif

@@ -32,6 +32,6 @@ void last_commits_confirm(struct last_commits *all, const struct last_commit *ch
 /* Call it before the group is deleted: no change that has begun until now counts as acknowledged. */
 void last_commits_forget(struct last_commits *all, struct str group);
 
-enum status last_commits_new(struct last_commits **out) MUST_USE; /* ST_NO_MEMORY */
+MUST_USE enum status last_commits_new(struct last_commits **out); /* ST_NO_MEMORY */
 void last_commits_free(struct last_commits *all);                 /* takes NULL */
 #endif

@@ -23,6 +23,6 @@ void offset_metadata_commit(struct bridge_loop *l, struct backend_commit *call, 
  * Gives a part that has an offset the metadata and the leader epoch of its commit, if the table has them.
  * Call it after a read of the topic, on any thread, and not with the table locked. ST_NO_MEMORY.
  */
-enum status offset_metadata_give(struct bridge *b, const struct backend_committed *call,
-                                 const struct uuid *topic, struct backend_committed_part *part) MUST_USE;
+MUST_USE enum status offset_metadata_give(struct bridge *b, const struct backend_committed *call,
+                                          const struct uuid *topic, struct backend_committed_part *part);
 #endif

@@ -26,8 +26,8 @@ struct offset_metadata_table {
 };
 
 /* Stores a copy of m, or deletes the row if its text is empty. ST_NO_MEMORY: the table is unchanged. */
-enum status offset_metadata_set(struct offset_metadata_table *t, struct str group,
-                                const struct offset_metadata *m) MUST_USE;
+MUST_USE enum status offset_metadata_set(struct offset_metadata_table *t, struct str group,
+                                         const struct offset_metadata *m);
 
 /* The results are valid until the table changes. nullptr: there is none. */
 const struct offset_metadata_group *offset_metadata_of_group(const struct offset_metadata_table *t,

@@ -21,10 +21,9 @@ static void drop_on_appended(struct op *op) {
 }
 
 static enum status offset_delete(void *user, const struct topic_incarnation *topic, uint32_t partition,
-                                 int64_t offset) {
+                                 int64_t) {
     struct offsets_drop *drop = user;
     const bool is_gone = topic_is_same(topic, &drop->topic);
-    (void)offset;
     return is_gone ? offsets_message_put(&drop->message, &drop->topic, partition, -1) : ST_OK;
 }
 

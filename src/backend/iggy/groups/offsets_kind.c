@@ -118,8 +118,7 @@ static void kind_release(void *table) {
     offsets_table_clear(table);
 }
 
-static int32_t kind_mark(uint64_t nonce, uint8_t out[LOG_MARK_BYTES_MAX]) {
-    (void)nonce;
+static int32_t kind_mark(uint64_t, uint8_t out[LOG_MARK_BYTES_MAX]) {
     return offsets_message_mark(out);
 }
 

@@ -42,18 +42,18 @@ struct offsets_message {
     uint8_t *count_at;
     uint32_t count;
 };
-enum status offsets_message_begin(struct offsets_message *w, struct str group) MUST_USE;
-enum status offsets_message_put(struct offsets_message *w, const struct topic_incarnation *topic,
-                                uint32_t partition, int64_t offset) MUST_USE;
+MUST_USE enum status offsets_message_begin(struct offsets_message *w, struct str group);
+MUST_USE enum status offsets_message_put(struct offsets_message *w, const struct topic_incarnation *topic,
+                                         uint32_t partition, int64_t offset);
 void offsets_message_end(struct offsets_message *w);     /* the message is w->out */
 void offsets_message_release(struct offsets_message *w); /* fine on zeroed and on released */
 
 /* The same for a message of metadata, which needs no end. A text has at most 65,535 bytes. */
-enum status offsets_message_begin_metadata(struct offsets_message *w, struct str group) MUST_USE;
-enum status offsets_message_put_metadata(struct offsets_message *w, const struct offset_metadata *m) MUST_USE;
+MUST_USE enum status offsets_message_begin_metadata(struct offsets_message *w, struct str group);
+MUST_USE enum status offsets_message_put_metadata(struct offsets_message *w, const struct offset_metadata *m);
 
 /* Builds a whole message that deletes all offsets of the group, and their metadata. */
-enum status offsets_message_delete_group(struct offsets_message *w, struct str group) MUST_USE;
+MUST_USE enum status offsets_message_delete_group(struct offsets_message *w, struct str group);
 
 /* A message without offsets, for the group "-". Returns its size. */
 #define OFFSETS_MARK_BYTES 8
@@ -70,7 +70,7 @@ bool offsets_table_differs(const struct offsets_table *k, struct bytes message);
  * Apply a message to the table. ST_INVALID: the message is from another program, or has an unknown version; the table is unchanged.
  * ST_NO_MEMORY: half of the message may have been applied, so clear the table. Only writers limit the size.
  */
-enum status offsets_table_apply(struct offsets_table *k, struct bytes message) MUST_USE;
+MUST_USE enum status offsets_table_apply(struct offsets_table *k, struct bytes message);
 
 /* Whether an offset for this partition leaves the size of the table as it is. */
 bool offsets_table_has_room(const struct offsets_table *k, struct str group,
@@ -86,8 +86,8 @@ int64_t offsets_table_get(const struct offsets_table *k, struct str group,
 /* Calls fn for each offset of a group, by topic and partition. An error from fn ends the iteration and is returned. */
 typedef enum status offsets_table_fn(void *user, const struct topic_incarnation *topic, uint32_t partition,
                                      int64_t offset);
-enum status offsets_table_each(const struct offsets_table *k, struct str group, offsets_table_fn *fn,
-                               void *user) MUST_USE;
+MUST_USE enum status offsets_table_each(const struct offsets_table *k, struct str group, offsets_table_fn *fn,
+                                        void *user);
 
 bool offsets_table_has(const struct offsets_table *k, struct str group); /* offsets or metadata */
 /* Groups with offsets are in name order. number: below groups.count. */

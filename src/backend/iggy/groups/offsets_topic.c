@@ -63,9 +63,8 @@ static int64_t *changed_wall_ms_of(struct offsets_topic *topic, struct str group
 
 /* Any Iggy client may write to the topic, so messages of other programs are skipped. */
 static void topic_on_message(struct topic_log_owner *owner, const struct log_message *m, enum status st,
-                             bool is_exact) {
+                             bool) {
     struct offsets_topic *topic = container_of(owner, struct offsets_topic, owner);
-    (void)is_exact;
     if (st && !topic->foreign_logged)
         log_line(LOG_WARN, "iggy", "a message in the topic of committed offsets is not from this gateway",
                  LTEXT("topic", OFFSETS_TOPIC));

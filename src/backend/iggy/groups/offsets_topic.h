@@ -82,7 +82,7 @@ struct offsets_topic_append {
 void offsets_topic_append(struct bridge_loop *l, struct offsets_topic_append *a,
                           const struct offsets_message *message, op_fn *done);
 
-enum status offsets_topic_new(struct bridge_loop *l, struct offsets_topic **out) MUST_USE; /* ST_NO_MEMORY */
+MUST_USE enum status offsets_topic_new(struct bridge_loop *l, struct offsets_topic **out); /* ST_NO_MEMORY */
 void offsets_topic_stop(struct offsets_topic *topic, const struct bridge_loop *l);         /* on each loop */
 void offsets_topic_free(struct offsets_topic *topic);                                      /* takes NULL */
 #endif

@@ -548,9 +548,8 @@ static void locks_attach(struct group_locks *locks, struct group_lock_events *ev
 
 /* Any Iggy client may write to the topic, so a bad message is skipped. */
 static void locks_on_message(struct topic_log_owner *owner, const struct log_message *m, enum status st,
-                             bool is_exact) {
+                             bool) {
     struct lock_log *log = container_of(owner, struct lock_log, owner);
-    (void)is_exact;
     if (st != ST_INVALID || log->has_logged_garbage)
         return;
 

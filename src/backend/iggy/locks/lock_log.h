@@ -9,7 +9,7 @@
 #include "backend/iggy/core/iggy_impl.h"
 
 /* l: the first loop; borrowed. ST_NO_MEMORY. */
-enum status lock_log_new(struct bridge_loop *l, struct group_locks **out) MUST_USE;
+MUST_USE enum status lock_log_new(struct bridge_loop *l, struct group_locks **out);
 
 /* The other functions take NULL. */
 

@@ -52,7 +52,7 @@ static inline bool partition_was_replaced(const struct partition_identity *a,
 
 struct ends;
 
-enum status ends_new(struct ends **out) MUST_USE;
+MUST_USE enum status ends_new(struct ends **out);
 void ends_free(struct ends *e); /* takes NULL */
 
 struct known_end {
@@ -114,8 +114,8 @@ struct end_reader {
  * ST_UNAVAILABLE   it has not, but for less than wait_us, or the partition looks empty (D2-26)
  * ST_OUT_OF_RANGE  after that, with is_final, or if the offset belongs to an earlier history
  */
-enum status ends_check(struct ends *e, const struct topic_metadata *m, int32_t partition,
-                       const struct end_reader *reader) MUST_USE;
+MUST_USE enum status ends_check(struct ends *e, const struct topic_metadata *m, int32_t partition,
+                                const struct end_reader *reader);
 
 /* Leaves out the topics that the user may not describe; NULL may describe all. */
 void ends_write_metrics(struct ends *e, const struct access_user *user, FILE *to);

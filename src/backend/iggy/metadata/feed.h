@@ -19,6 +19,6 @@ int64_t feed_true_ms(const struct bridge_loop *l, int64_t requested_ms);
  */
 bool feed_wait(int64_t requested_ms, struct waiter *w, void (*retry)(struct waiter *w));
 
-enum status feed_new(struct bridge_loop *l, struct feed **out) MUST_USE;
+MUST_USE enum status feed_new(struct bridge_loop *l, struct feed **out);
 void feed_free(struct feed *f); /* takes NULL */
 #endif

@@ -49,6 +49,6 @@ const struct listed_topic *listing_find_id(const struct listing *list, const str
 
 void listing_unref(struct listing *list); /* takes NULL */
 
-enum status listings_new(struct bridge_loop *l, struct listings **out) MUST_USE;
+MUST_USE enum status listings_new(struct bridge_loop *l, struct listings **out);
 void listings_free(struct listings *ls); /* takes NULL */
 #endif

@@ -16,6 +16,6 @@ struct topic_plan meta_plan_keep_all(void);
  * Creates the topic, and the stream if that does not exist. Another gateway may create both at the same time.
  * Blocks. Statuses as bridge_status; ST_OK also if the topic exists.
  */
-enum status meta_topic_create(const struct bridge *b, struct blocking *server, struct str name,
-                              struct topic_plan *plan, int64_t deadline_ms) MUST_USE;
+MUST_USE enum status meta_topic_create(const struct bridge *b, struct blocking *server, struct str name,
+                                       struct topic_plan *plan, int64_t deadline_ms);
 #endif

@@ -19,6 +19,6 @@ void other_streams_announce(const struct bridge *b, struct blocking *server, int
 void other_streams_check(struct bridge_loop *l, struct str name, bool was_created);
 
 /* ST_NO_MEMORY. */
-enum status other_streams_new(struct other_streams **out) MUST_USE;
+MUST_USE enum status other_streams_new(struct other_streams **out);
 void other_streams_free(struct other_streams *o); /* after the loops have stopped; takes NULL */
 #endif

@@ -16,13 +16,11 @@ static void begin(void) {
     fake_add_topic(&rig.server, "kafka", "b", 1);
 }
 
-static void on_done(struct op *op) {
-    (void)op;
+static void on_done(struct op *) {
     sem_post(&ended);
 }
 
-static void start_on_loop(struct bridge_loop *l, void *unused) {
-    (void)unused;
+static void start_on_loop(struct bridge_loop *l, void *) {
     parts_look_up(l, &lookup, on_done);
 }
 
@@ -48,9 +46,7 @@ static void run(struct backend_part *parts, int32_t count) {
     finish();
 }
 
-static void unref_topics(struct bridge_loop *l, void *unused) {
-    (void)l;
-    (void)unused;
+static void unref_topics(struct bridge_loop *, void *) {
     for (int32_t i = 0; i < lookup.parts_count; i++)
         metadata_unref(lookup.topics[i]);
 }

@@ -58,9 +58,9 @@ void position_init(struct position *p, int64_t offset, int64_t now_us);
 void position_advance(struct position *p, int64_t next, uint64_t appended_us, int64_t now_us);
 
 /* Takes an answer. Returns the offset to poll one message from, or -1 if no validation is needed. */
-int64_t position_take_answer(struct position *p, const struct position_answer *answer) MUST_USE;
+MUST_USE int64_t position_take_answer(struct position *p, const struct position_answer *answer);
 
 /* Takes that poll. False: it has decided nothing, so the consumer may get no records. */
-bool position_take_poll(struct position *p, const struct position_answer *answer,
-                        const struct position_poll *poll) MUST_USE;
+MUST_USE bool position_take_poll(struct position *p, const struct position_answer *answer,
+                                 const struct position_poll *poll);
 #endif

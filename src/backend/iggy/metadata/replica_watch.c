@@ -153,7 +153,7 @@ static void table_set(struct replica_watch *w, int32_t index, const struct topic
 
 /* It fails when the loop stops. */
 static void watch_pause(struct replica_watch *w) {
-    (void)!call_pause_start(w->loop, &w->pause, watch_now_ms(w) + TICK_MS, watch_on_tick);
+    (void)call_pause_start(w->loop, &w->pause, watch_now_ms(w) + TICK_MS, watch_on_tick);
 }
 
 /* Without answers the states stay, as on a Kafka broker without its controller. */

@@ -35,14 +35,14 @@ enum listing_step {
  * What a member does if `seen` is too old for it. may_read: it has no read under way.
  * With LISTING_FOLLOW and may_read, it must ask again at *due_ms_out, unless it is woken before.
  */
-enum listing_step shared_listing_next(struct shared_listing *s, struct listing_member *member, bool may_read,
-                                      int64_t now_ms, int64_t *due_ms_out) MUST_USE;
+MUST_USE enum listing_step shared_listing_next(struct shared_listing *s, struct listing_member *member,
+                                               bool may_read, int64_t now_ms, int64_t *due_ms_out);
 
 /* After each read of a member, also of one that no other follows. Takes its own reference. NULL: it failed. */
 void shared_listing_end(struct shared_listing *s, const struct listing_member *member, struct listing *list);
 
 void shared_listing_woken(struct shared_listing *s, struct listing_member *member);
 
-enum status shared_listing_new(struct shared_listing **out) MUST_USE;
+MUST_USE enum status shared_listing_new(struct shared_listing **out);
 void shared_listing_free(struct shared_listing *s); /* after the loops have stopped; takes NULL */
 #endif

@@ -116,8 +116,7 @@ TEST(a_shared_list_is_no_evidence_for_a_time_after_its_request) {
 }
 
 /* One iteration of loop 0, in which loop 1 reads a whole list before loop 0 asks. */
-static void ask_in_a_long_iteration(struct bridge_loop *l, void *unused) {
-    (void)unused;
+static void ask_in_a_long_iteration(struct bridge_loop *l, void *) {
     while (clock_ms() <= loop_now_ms(l->loop) + 2)
         continue;
 

@@ -121,7 +121,7 @@ static void room_on_time(struct call_pause *pause);
 /* It fails when the loop stops. Without memory for the timer, only creations cause further counts. */
 static void room_pause(struct stream_room *room) {
     const int64_t due_ms = loop_now_ms(room->loop->loop) + room->pause_ms;
-    (void)!call_pause_start(room->loop, &room->pause, due_ms, room_on_time);
+    (void)call_pause_start(room->loop, &room->pause, due_ms, room_on_time);
 }
 
 static void room_on_time(struct call_pause *pause) {
@@ -130,18 +130,14 @@ static void room_on_time(struct call_pause *pause) {
     room_pause(room);
 }
 
-static void room_on_watch(struct bridge_loop *l, struct str name, int32_t partition) {
-    (void)name;
-    (void)partition;
+static void room_on_watch(struct bridge_loop *l, struct str, int32_t) {
     struct stream_room *room = l->bridge->stream_room;
     if (room_is_short(room))
         room_count(room);
     room_pause(room);
 }
 
-static void room_on_creations(struct bridge_loop *l, struct str name, int32_t partition) {
-    (void)name;
-    (void)partition;
+static void room_on_creations(struct bridge_loop *l, struct str, int32_t) {
     room_count(l->bridge->stream_room);
 }
 

@@ -11,7 +11,7 @@
 #include "backend/iggy/core/iggy_impl.h"
 
 /* Sets b->stream_room, after b->per_loop is built. The first count is that of the start. ST_NO_MEMORY. */
-enum status stream_room_new(struct bridge *b) MUST_USE;
+MUST_USE enum status stream_room_new(struct bridge *b);
 
 /* After the loops have stopped. Takes NULL. */
 void stream_room_free(struct stream_room *room);

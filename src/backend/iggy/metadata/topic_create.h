@@ -22,8 +22,8 @@ void topic_creation_init(struct topic_creation *c, const struct bridge *b, const
                          struct topic_plan *plan);
 
 /* The request has ended. True: send the next one. False: status_out is the result, as bridge_status. */
-bool topic_creation_continue(struct topic_creation *c, const struct iggy_request *r,
-                             enum status *status_out) MUST_USE;
+MUST_USE bool topic_creation_continue(struct topic_creation *c, const struct iggy_request *r,
+                                      enum status *status_out);
 
 /*
  * in   name (Kafka's), plan, deadline_ms; the rest is zeroed

@@ -59,8 +59,8 @@ void topics_warn_of_buffers(struct bridge *b, struct str names, int64_t count);
  * access_may for a topic, and for a name without a topic. On a loop.
  * ST_BAD_NAME: no Kafka client may create, write, change or delete OFFSETS_TOPIC (D12-25)
  */
-enum status facts_may(struct topic_use use, const struct topic_facts *f) MUST_USE;
-enum status name_may(const struct bridge *b, struct topic_use use, struct str name) MUST_USE;
+MUST_USE enum status facts_may(struct topic_use use, const struct topic_facts *f);
+MUST_USE enum status name_may(const struct bridge *b, struct topic_use use, struct str name);
 
 #define KEY_RETENTION_MS    STR("retention.ms")
 #define KEY_RETENTION_BYTES STR("retention.bytes")
@@ -90,8 +90,8 @@ bool topic_size_follows(const struct topic_facts *f, const struct topic_rules *r
  * out  settings and defaults, in the arena, each with room for FACTS_SETTINGS_MAX
  * ST_NO_MEMORY
  */
-enum status topic_facts_settings(const struct topic_facts *f, bool accept_compact, struct arena *a,
-                                 struct backend_topic *out) MUST_USE;
+MUST_USE enum status topic_facts_settings(const struct topic_facts *f, bool accept_compact, struct arena *a,
+                                          struct backend_topic *out);
 
 /* A new topic. */
 struct topic_plan {
@@ -146,7 +146,7 @@ void topic_update_write(const struct topic_facts *f, uint32_t version, const str
  * Before 0.12, the value 0 only marks an option as not set, and the old limit stays in effect. So an update
  * first lifts the limit. True: the update now has the zeros; send it again.
  */
-bool topic_update_continue(struct topic_update *update, uint32_t version) MUST_USE;
+MUST_USE bool topic_update_continue(struct topic_update *update, uint32_t version);
 
 /* The max_topic_size with which each of this many partitions keeps as much as one of f does. Never less than now. */
 uint64_t topic_size_for(const struct topic_facts *f, uint32_t partitions_count);

@@ -465,9 +465,8 @@ bool metadata_topic_number(struct backend *b, struct str name, uint32_t *out) {
     return m != NULL;
 }
 
-static void loop_invalidate(struct bridge_loop *l, struct str name, int32_t ignored) {
+static void loop_invalidate(struct bridge_loop *l, struct str name, int32_t) {
     struct entry *e = entry_find(l->metadata, name, NULL);
-    (void)ignored;
     listings_invalidate(l->listings);
     if (!e)
         return;

@@ -119,6 +119,6 @@ void metadata_unref(struct topic_metadata *m); /* takes NULL */
  */
 void metadata_invalidate(struct bridge *b, struct str name);
 
-enum status metadata_cache_new(struct bridge_loop *l, struct metadata_cache **out) MUST_USE;
+MUST_USE enum status metadata_cache_new(struct bridge_loop *l, struct metadata_cache **out);
 void metadata_cache_free(struct metadata_cache *cache); /* takes NULL */
 #endif

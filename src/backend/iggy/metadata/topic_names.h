@@ -21,6 +21,6 @@ struct str topic_names_find(struct topic_names *names, const struct uuid *id, ch
 
 void topic_names_remove(struct topic_names *names, const struct uuid *id);
 
-enum status topic_names_new(struct topic_names **out) MUST_USE; /* ST_NO_MEMORY */
+MUST_USE enum status topic_names_new(struct topic_names **out); /* ST_NO_MEMORY */
 void topic_names_free(struct topic_names *names);               /* takes NULL */
 #endif

@@ -49,7 +49,7 @@ struct chunk_list {
 void chunk_unref(struct chunk *c); /* takes NULL */
 
 /* Adds a reference. False: no memory. */
-bool chunk_list_add(struct chunk_list *list, struct chunk *c) MUST_USE;
+MUST_USE bool chunk_list_add(struct chunk_list *list, struct chunk *c);
 void chunk_list_release(struct chunk_list *list);
 
 static inline bool chunk_answers(const struct chunk *c, int64_t offset) {
@@ -77,11 +77,11 @@ struct page_conversion {
  * Converts a page. An error is returned only if no chunk comes before the message that causes it (D2-35).
  * ST_UNMAPPABLE, ST_REFUSED: the page is malformed, ST_NO_MEMORY.
  */
-enum status page_convert(struct page_conversion *c) MUST_USE;
+MUST_USE enum status page_convert(struct page_conversion *c);
 
 /*
  * A new chunk with the records of c from an offset that it answers: the first one, and more up to a size of
  * bytes_max. It is not compressed. A compressed c has at most CHUNK_BYTES_MAX plain bytes. NULL: no memory.
  */
-struct chunk *chunk_cut(const struct chunk *c, int64_t offset, int64_t bytes_max) MUST_USE;
+MUST_USE struct chunk *chunk_cut(const struct chunk *c, int64_t offset, int64_t bytes_max);
 #endif

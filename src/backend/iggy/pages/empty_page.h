@@ -42,5 +42,5 @@ enum empty_verdict {
 };
 
 /* Never asks for evidence that `e` has, so a caller sends each request at most once. */
-enum empty_verdict empty_page_explain(const struct empty_page *e) MUST_USE;
+MUST_USE enum empty_verdict empty_page_explain(const struct empty_page *e);
 #endif

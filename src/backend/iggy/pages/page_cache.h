@@ -35,7 +35,7 @@
 
 struct page_cache;
 
-enum status page_cache_new(struct page_cache **out) MUST_USE;
+MUST_USE enum status page_cache_new(struct page_cache **out);
 void page_cache_free(struct page_cache *cache); /* takes NULL; no shared read is under way */
 
 /*
@@ -129,8 +129,8 @@ bool shared_read_is_wanted(struct page_cache *cache, const struct shared_read *r
  * Plans pages from this place on, for a consumer that has not asked yet. Returns the next read to lead, or
  * NULL if they are there or under way, or if too many pages are planned or wait for a consumer.
  */
-struct shared_read *page_read_ahead(struct page_cache *cache, const struct page_place *from,
-                                    const struct page_size *size) MUST_USE;
+MUST_USE struct shared_read *page_read_ahead(struct page_cache *cache, const struct page_place *from,
+                                             const struct page_size *size);
 
 /* ---- writes ---- */
 
@@ -186,16 +186,16 @@ enum claim_result {
 };
 
 /* Takes chunks, or waits for them. A new read is added to `led`. */
-enum claim_result page_claim(struct page_cache *cache, struct page_claim *claim, struct link *led) MUST_USE;
+MUST_USE enum claim_result page_claim(struct page_cache *cache, struct page_claim *claim, struct link *led);
 
 /*
  * Waits for a message at the claim's offset, and takes no chunks. A new SHARED_WAIT is added to `led`, unless
  * that is NULL. False: the claim does not wait.
  */
-bool page_listen(struct page_cache *cache, struct page_claim *claim, struct link *led) MUST_USE;
+MUST_USE bool page_listen(struct page_cache *cache, struct page_claim *claim, struct link *led);
 
 /* Ends the wait of a claim. False: too late, so its op follows. */
-bool page_leave(struct page_cache *cache, struct page_claim *claim, int64_t now_us) MUST_USE;
+MUST_USE bool page_leave(struct page_cache *cache, struct page_claim *claim, int64_t now_us);
 
 /*
  * A consumer has got the records from from_offset up to this place. If no other one reads the partition, a

@@ -29,7 +29,7 @@ struct page_cache {
 };
 
 /* Finds or adds a partition. NULL: no memory. */
-struct cached_partition *cached_partition_take(struct page_cache *cache, struct cache_key key) MUST_USE;
+MUST_USE struct cached_partition *cached_partition_take(struct page_cache *cache, struct cache_key key);
 
 /* Frees the partition if it is empty. Takes NULL. */
 void cached_partition_settle(struct page_cache *cache, struct cached_partition *p);
@@ -38,11 +38,11 @@ void cached_partition_settle(struct page_cache *cache, struct cached_partition *
 struct chunk *cached_chunk(const struct cached_partition *p, const struct page_place *place, int64_t offset);
 
 /* Moves the claim past the chunks that meet its needs and have room. False: no memory. */
-bool cached_chunks_take(struct page_cache *cache, const struct cached_partition *p,
-                        struct page_claim *claim) MUST_USE;
+MUST_USE bool cached_chunks_take(struct page_cache *cache, const struct cached_partition *p,
+                                 struct page_claim *claim);
 
 /* Stores the chunks of a read, or lets a probe confirm stored ones. False: no memory. */
-bool cached_chunks_store(struct page_cache *cache, const struct shared_read *read, int64_t now_us) MUST_USE;
+MUST_USE bool cached_chunks_store(struct page_cache *cache, const struct shared_read *read, int64_t now_us);
 
 /* The size of the chunks that follow each other from a place on, up to bytes_max. Sets the offset after them. */
 int64_t cached_bytes(const struct cached_partition *p, const struct page_place *from, int64_t bytes_max,

@@ -13,7 +13,7 @@ static void loop_on_expiry(struct timer *timer);
 void page_loop_expire_later(struct page_loop *f) {
     struct loop *loop = f->loop->loop;
     if (f->expiry.place == 0 && !f->loop->stopping)
-        (void)!timer_set(loop_timers(loop), &f->expiry, loop_on_expiry, loop_now_ms(loop) + EXPIRY_MS);
+        (void)timer_set(loop_timers(loop), &f->expiry, loop_on_expiry, loop_now_ms(loop) + EXPIRY_MS);
 }
 
 static void loop_on_expiry(struct timer *timer) {

@@ -30,7 +30,7 @@ struct page_loop {
     int64_t pinged_ms; /* when the last ping that Iggy has answered was sent */
 };
 
-enum status page_loop_new(struct bridge_loop *l, struct page_loop **out) MUST_USE;
+MUST_USE enum status page_loop_new(struct bridge_loop *l, struct page_loop **out);
 
 /* After the connections were closed. `stopped` is posted when the last request has ended. */
 void page_loop_stop(struct page_loop *f, struct op *stopped);

@@ -57,7 +57,7 @@ static void request_on_patience(struct timer *timer);
 /* Without memory for the timer, only the deadline ends the wait. */
 static void request_check_after(struct page_request *r, int64_t after_ms) {
     struct loop *loop = r->loop->loop;
-    (void)!timer_set(loop_timers(loop), &r->patience, request_on_patience, loop_now_ms(loop) + after_ms);
+    (void)timer_set(loop_timers(loop), &r->patience, request_on_patience, loop_now_ms(loop) + after_ms);
 }
 
 /* A FetchMessages that is not sent yet, or whose response may be arriving, would only be slower in pieces. */

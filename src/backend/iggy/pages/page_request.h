@@ -134,7 +134,7 @@ void page_request_fetch(struct page_request *r);
 void page_request_poll(struct page_request *r, bool is_bulk);
 
 /* waits.c: before the FetchMessages of a SHARED_WAIT. False: no memory. */
-bool page_wait_begin(struct page_request *r) MUST_USE;
+MUST_USE bool page_wait_begin(struct page_request *r);
 
 /* After its result. Fails the parts whose messages it has withheld. */
 void page_wait_end(struct page_request *r);

@@ -158,7 +158,7 @@ static void loop_tick_later(struct page_loop *f) {
     struct loop *loop = f->loop->loop;
     const int64_t due_ms = (loop_now_ms(loop) / CHECK_MS + 1) * CHECK_MS;
     if (f->waits.tick.place == 0 && !f->loop->stopping)
-        (void)!timer_set(loop_timers(loop), &f->waits.tick, loop_on_tick, due_ms);
+        (void)timer_set(loop_timers(loop), &f->waits.tick, loop_on_tick, due_ms);
 }
 
 static void loop_on_tick(struct timer *timer) {

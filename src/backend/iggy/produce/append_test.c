@@ -412,8 +412,7 @@ TEST(a_lane_lingers_again_after_waits_in_vain) { /* the lanes of one request mus
     rig_close(&rig);
 }
 
-static void forbid_joins(struct bridge_loop *l, void *unused) {
-    (void)unused;
+static void forbid_joins(struct bridge_loop *l, void *) {
     l->bridge->settings.join_idempotent_batches = false;
 }
 
@@ -869,8 +868,7 @@ TEST(parts_after_the_limit_of_a_request_are_refused) {
     rig_close(&rig);
 }
 
-static void take_all(struct bridge_loop *l, void *arg) {
-    (void)arg;
+static void take_all(struct bridge_loop *l, void *) {
     CHECK(budget_try(l->bridge->decoding, 4 << 20));
 }
 

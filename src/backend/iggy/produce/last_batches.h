@@ -113,22 +113,23 @@ static inline bool sequence_is_after(int32_t sequence, int32_t other) {
 /* batch_attempt.reach_wall_us for a batch with this greatest timestamp. */
 uint64_t reach_of(int64_t timestamp_ms, int64_t wall_ms);
 
-enum attempt_verdict last_batches_judge(const struct last_batches *l, const struct partition_tail *t,
-                                        struct batch_attempt *a) MUST_USE;
+MUST_USE enum attempt_verdict last_batches_judge(const struct last_batches *l, const struct partition_tail *t,
+                                                 struct batch_attempt *a);
 
 /*
  * The same for a write without a result (G-28), whose last message is the only batch that l can get. It is at
  * from_offset or later, unless the log has shrunk. ATTEMPT_WRITE: Iggy does not have it.
  */
-enum attempt_verdict last_batches_look_up(const struct last_batches *l, const struct partition_tail *t,
-                                          struct batch_attempt *a, int64_t from_offset) MUST_USE;
+MUST_USE enum attempt_verdict last_batches_look_up(const struct last_batches *l,
+                                                   const struct partition_tail *t, struct batch_attempt *a,
+                                                   int64_t from_offset);
 
 /*
  * The same for a batch with refused_us (G-50, G-64). Never ATTEMPT_WAIT. Its ATTEMPT_READ_TAIL also reads the
  * offsets that are known, and ends with last_batches_searched. ATTEMPT_WRITE: with another alias.
  */
-enum attempt_verdict last_batches_explain(struct last_batches *l, const struct partition_tail *t,
-                                          struct batch_attempt *a) MUST_USE;
+MUST_USE enum attempt_verdict last_batches_explain(struct last_batches *l, const struct partition_tail *t,
+                                                   struct batch_attempt *a);
 
 /* Iggy has refused the batch's stamp. is_known: for its sequence, and not as that of an unknown producer. */
 void attempt_refuse(struct batch_attempt *a, bool is_known, int64_t now_us);

@@ -284,8 +284,7 @@ static void check_stored_once(const struct line *line) {
 }
 
 /* In every second round, the lanes of the first loop linger (G-7). */
-static void set_round_trip(struct bridge_loop *l, void *arg) {
-    (void)arg;
+static void set_round_trip(struct bridge_loop *l, void *) {
     l->producers->round_trip_us_min = sim.seed % 2 == 0 ? 12000 : 0;
 }
 

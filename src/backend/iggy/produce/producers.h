@@ -58,7 +58,7 @@ struct producer *producer_take(struct bridge_loop *l, int64_t id);
  */
 struct iggy_writer *producers_searcher(struct producers *ps);
 
-enum status producers_new(struct bridge_loop *l, struct producers **out) MUST_USE;
+MUST_USE enum status producers_new(struct bridge_loop *l, struct producers **out);
 void producers_stop(struct producers *ps); /* closes all sessions, which ends all sends */
 void producers_free(struct producers *ps); /* takes NULL */
 #endif

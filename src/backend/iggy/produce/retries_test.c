@@ -117,8 +117,7 @@ TEST(a_retry_fails_while_reads_are_unavailable_and_is_written_if_they_are_denied
 
 /* ---- G-68 ---- */
 
-static void leave(struct bridge_loop *l, void *has_left) {
-    (void)l;
+static void leave(struct bridge_loop *, void *has_left) {
     *(bool *)has_left = true;
 }
 

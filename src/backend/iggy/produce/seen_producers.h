@@ -65,7 +65,7 @@ struct seen_producers {
     int64_t issued_count, issued_term;
 };
 
-enum status seen_producers_new(struct seen_producers **out) MUST_USE; /* ST_NO_MEMORY */
+MUST_USE enum status seen_producers_new(struct seen_producers **out); /* ST_NO_MEMORY */
 void seen_producers_free(struct seen_producers *s);                   /* takes NULL */
 
 /* Part of the stored message ids. It hashes the topic's name, because loops learn a new topic id late. */
@@ -84,6 +84,7 @@ bool seen_was_issued(const struct seen_producers *s, int64_t id, int64_t term);
 void seen_wake(struct seen_row *partition, enum status st);
 
 /* Copies the producers of part->partition, which exists, into the arena and sets them in part. ST_NO_MEMORY. */
-enum status seen_producers_list(const struct seen_producers *s, struct str topic, const struct uuid *topic_id,
-                                struct arena *a, struct backend_producers_part *part) MUST_USE;
+MUST_USE enum status seen_producers_list(const struct seen_producers *s, struct str topic,
+                                         const struct uuid *topic_id, struct arena *a,
+                                         struct backend_producers_part *part);
 #endif

@@ -240,8 +240,7 @@ TEST(a_stop_ends_the_search) {
 
 /* ---- a gateway that has not written the first attempt ---- */
 
-static void replace_table(struct bridge_loop *l, void *arg) {
-    (void)arg;
+static void replace_table(struct bridge_loop *l, void *) {
     seen_producers_free(l->bridge->seen_producers);
     CHECK_EQ(seen_producers_new(&l->bridge->seen_producers), ST_OK);
 }

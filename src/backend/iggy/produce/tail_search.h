@@ -46,6 +46,6 @@ int64_t tail_page_count(int64_t read_bytes, int64_t message_bytes);
 void tail_search_init(struct tail_search *s, struct number_range wanted, int64_t message_bytes);
 
 /* Takes the response to s->poll. Adds to `known` the offsets that are read, unused or unreadable. */
-enum tail_result tail_search_step(struct tail_search *s, struct range_set *known,
-                                  const struct tail_page *page) MUST_USE;
+MUST_USE enum tail_result tail_search_step(struct tail_search *s, struct range_set *known,
+                                           const struct tail_page *page);
 #endif

@@ -75,14 +75,11 @@ struct group_renewal {
     struct limit_use names;    /* of GROUP_NAMES_BYTES_MAX */
 };
 
-static void renewal_on_read(struct op *op) {
-    (void)op;
+static void renewal_on_read(struct op *) {
 }
 
-static void renewal_begin(struct bridge_loop *l, struct str name, int32_t partition) {
+static void renewal_begin(struct bridge_loop *l, struct str, int32_t) {
     struct group_renewal *r = l->bridge->group_renewal;
-    (void)name;
-    (void)partition;
     if (!l->stopping && !r->read.op.pending)
         settings_read_start(l, &r->read, SETTINGS_TO_APPLY, clock_ms() + CALL_MS, renewal_on_read);
 }

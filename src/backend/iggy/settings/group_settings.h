@@ -26,6 +26,6 @@ bool group_settings_write_limits(const struct bridge *b, FILE *to);
 /* The settings in a stored value. A number that is missing or malformed counts as not set. */
 struct backend_group_settings group_settings_parse(struct str value);
 
-enum status group_renewal_new(struct group_renewal **out) MUST_USE; /* ST_NO_MEMORY */
+MUST_USE enum status group_renewal_new(struct group_renewal **out); /* ST_NO_MEMORY */
 void group_renewal_free(struct group_renewal *r); /* after the loops have stopped; takes NULL */
 #endif

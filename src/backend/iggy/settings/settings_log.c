@@ -105,9 +105,7 @@ static void topic_on_round(struct topic_log_owner *owner, enum status st, int64_
 
 /* ---- reads ---- */
 
-static void renew_on_loop(struct bridge_loop *l, struct str name, int32_t partition) {
-    (void)name;
-    (void)partition;
+static void renew_on_loop(struct bridge_loop *l, struct str, int32_t) {
     if (!l->stopping)
         topic_log_refresh(l->bridge->settings_log->topic);
 }

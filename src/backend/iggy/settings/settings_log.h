@@ -50,8 +50,8 @@ void settings_read_start(struct bridge_loop *l, struct settings_read *read, enum
  * Encodes the record for settings_write_start, into an arena that stays until the write is done.
  * ST_POLICY: the record is too large, or would enlarge a full table; ST_NO_MEMORY.
  */
-enum status settings_write_prepare(struct settings_log *log, struct settings_entry entry, struct arena *a,
-                                   struct settings_write *out) MUST_USE;
+MUST_USE enum status settings_write_prepare(struct settings_log *log, struct settings_entry entry,
+                                            struct arena *a, struct settings_write *out);
 
 /*
  * Stores the record, and updates the table.
@@ -62,8 +62,8 @@ void settings_write_start(struct bridge_loop *l, struct settings_write *write, i
                           op_fn *done);
 
 /* Copies an entry as settings_table_find returns it. Any thread. ST_NO_MEMORY. */
-enum status settings_log_entry(struct settings_log *log, const struct uuid *id, struct arena *a,
-                               struct settings_entry *out) MUST_USE;
+MUST_USE enum status settings_log_entry(struct settings_log *log, const struct uuid *id, struct arena *a,
+                                        struct settings_entry *out);
 
 /* The rules of a topic. id NULL: of a topic without own settings. Any thread. */
 struct topic_rules settings_log_rules(struct settings_log *log, const struct uuid *id);
@@ -98,7 +98,7 @@ bool settings_log_write_limits(struct settings_log *log, FILE *to);
 /* As iggy_backend_load_settings. Blocks, so do not call it on a loop. */
 void settings_log_load(struct settings_log *log);
 
-enum status settings_log_new(struct bridge_loop *l, struct settings_log **out) MUST_USE; /* ST_NO_MEMORY */
+MUST_USE enum status settings_log_new(struct bridge_loop *l, struct settings_log **out); /* ST_NO_MEMORY */
 void settings_log_stop(struct settings_log *log, const struct bridge_loop *l);           /* on each loop */
 void settings_log_free(struct settings_log *log);                                        /* takes NULL */
 #endif

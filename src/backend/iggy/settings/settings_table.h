@@ -38,8 +38,8 @@ struct settings_table {
 extern const struct table_kind settings_table_kind;
 
 /* Encodes a record into the arena. No value is null. ST_TOO_BIG: over a limit of records; ST_NO_MEMORY. */
-enum status settings_record_write(const struct settings_entry *e, struct arena *a,
-                                  struct bytes *out) MUST_USE;
+MUST_USE enum status settings_record_write(const struct settings_entry *e, struct arena *a,
+                                           struct bytes *out);
 
 /* Of a record for which settings_table_apply has returned ST_OK or ST_AGAIN. */
 uint64_t settings_record_nonce(struct bytes record);
@@ -50,7 +50,7 @@ uint64_t settings_record_nonce(struct bytes record);
  * ST_AGAIN: the record does not count; ST_UNSUPPORTED: an unknown version; ST_INVALID: not a record;
  * ST_POLICY: the table would exceed SETTINGS_TABLE_BYTES_MAX; ST_NO_MEMORY
  */
-enum status settings_table_apply(struct settings_table *t, struct bytes record, uint64_t *nonce_out) MUST_USE;
+MUST_USE enum status settings_table_apply(struct settings_table *t, struct bytes record, uint64_t *nonce_out);
 
 /* The settings are valid until the table changes. Revision 0: the table has no such entry. */
 struct settings_entry settings_table_find(const struct settings_table *t, const struct uuid *id);

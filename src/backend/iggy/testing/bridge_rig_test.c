@@ -18,7 +18,7 @@ static void threads_prepare(struct bridge_rig *rig) {
 
 void rig_prepare(struct bridge_rig *rig, struct rig_options o) {
     /* fake_start clears the server, whose megabytes are slow to write under the thread sanitizer. */
-    _Static_assert(offsetof(struct bridge_rig, server) == 0, "the server is the first member");
+    static_assert(offsetof(struct bridge_rig, server) == 0, "the server is the first member");
     memset((char *)rig + sizeof rig->server, 0, sizeof *rig - sizeof rig->server);
 
     fake_start(&rig->server, o.version ? o.version : IGGY_NEWEST);

@@ -91,7 +91,7 @@ struct log_replay {
 };
 
 /* Call replay_release also after ST_NO_MEMORY. */
-enum status replay_init(struct log_replay *r, const struct table_kind *kind) MUST_USE;
+MUST_USE enum status replay_init(struct log_replay *r, const struct table_kind *kind);
 void replay_release(struct log_replay *r); /* r may be zeroed, or released already */
 void replay_reset(struct log_replay *r);   /* as after replay_init */
 
@@ -108,7 +108,7 @@ uint64_t replay_wanted(const struct log_replay *r);
  * outcome_out  the result of table_kind.apply for r->table; ST_NOT_FOUND: the message was not applied
  * ST_AGAIN: skip the rest of the page. ST_NO_MEMORY: the table is damaged; call replay_reset.
  */
-enum status replay_add(struct log_replay *r, const struct log_message *m, enum status *outcome_out) MUST_USE;
+MUST_USE enum status replay_add(struct log_replay *r, const struct log_message *m, enum status *outcome_out);
 
 /* last_offset: of the partition, as the page shows it. Returns whether the table has all of that. */
 bool replay_end_page(struct log_replay *r, uint64_t last_offset);
@@ -119,7 +119,7 @@ bool replay_end_page(struct log_replay *r, uint64_t last_offset);
 bool replay_is_due(const struct log_replay *r);
 
 /* The copies that must be appended and read before a checkpoint. ST_NO_MEMORY. */
-enum status replay_copy(const struct log_replay *r, struct log_copies *out) MUST_USE;
+MUST_USE enum status replay_copy(const struct log_replay *r, struct log_copies *out);
 
 /* The label of the next checkpoint. Only if replay_copy has just given no copies. */
 struct log_label replay_offer_checkpoint(struct log_replay *r, uint64_t nonce);
@@ -128,7 +128,7 @@ struct log_label replay_offer_checkpoint(struct log_replay *r, uint64_t nonce);
  * The part of the log that must stay. False: all of it. Without is_persisted, a checkpoint counts only after
  * REPLAY_FLUSH_MS, so that a power cut cannot lose copies whose originals were deleted. now_ms: monotonic.
  */
-bool replay_need(struct log_replay *r, bool is_persisted, int64_t now_ms, struct trim_need *out) MUST_USE;
+MUST_USE bool replay_need(struct log_replay *r, bool is_persisted, int64_t now_ms, struct trim_need *out);
 
 /* The label for a claim of trim_plan. r->owns_claim is set when the claim has been read and has counted. */
 struct log_label replay_offer_claim(struct log_replay *r, const struct trim_claim *claim, uint64_t nonce);

@@ -22,7 +22,7 @@ void log_copies_init(struct log_copies *copies, int64_t bytes_max);
 void log_copies_release(struct log_copies *copies); /* copies may be zeroed, or released already */
 
 /* payload: in copies->memory. ST_NO_MEMORY. */
-enum status log_copies_add(struct log_copies *copies, struct bytes payload) MUST_USE;
+MUST_USE enum status log_copies_add(struct log_copies *copies, struct bytes payload);
 
 /* The rows of a shadow and then those of its table, numbered from 0. */
 struct log_rows {
@@ -34,7 +34,7 @@ struct log_rows {
 };
 
 /* Does the work of table_kind.copy. out: empty. ST_NO_MEMORY. */
-enum status log_copies_walk(struct log_copies *out, const struct log_rows *rows) MUST_USE;
+MUST_USE enum status log_copies_walk(struct log_copies *out, const struct log_rows *rows);
 
 struct table_kind {
     size_t size; /* of the table's struct, which is an empty table when it is zeroed */

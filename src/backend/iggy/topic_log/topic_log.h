@@ -52,8 +52,8 @@ struct topic_log_owner {
 };
 
 /* owner: borrowed. ST_NO_MEMORY. */
-enum status topic_log_new(struct bridge_loop *l, struct topic_log_owner *owner,
-                          struct topic_log **out) MUST_USE;
+MUST_USE enum status topic_log_new(struct bridge_loop *l, struct topic_log_owner *owner,
+                                   struct topic_log **out);
 void topic_log_stop(struct topic_log *log, const struct bridge_loop *l); /* on each loop */
 void topic_log_free(struct topic_log *log);                              /* takes NULL */
 

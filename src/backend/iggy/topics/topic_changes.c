@@ -27,8 +27,7 @@ static void change_set_deadline(struct change *c) {
     c->deadline_ms = MIN(change_call(c)->deadline_ms, loop_now_ms(c->loop->loop) + CHANGE_ATTEMPT_MS_MAX);
 }
 
-static bool change_begin_part(struct fan_out *fan, void *worker, int32_t index) {
-    (void)fan;
+static bool change_begin_part(struct fan_out *, void *worker, int32_t index) {
     struct change *c = worker;
     c->part_index = index;
     c->part = (void *)((char *)c->parts + (size_t)index * c->part_bytes);

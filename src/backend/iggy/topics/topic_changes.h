@@ -100,11 +100,11 @@ void change_send(struct change *c, uint32_t command, op_fn *done);
 void change_send_update(struct change *c, op_fn *done);
 
 /* The status of the request that makes the change. Invalidates the topic's metadata, and logs a success. */
-enum status change_result(struct change *c) MUST_USE;
+MUST_USE enum status change_result(struct change *c);
 
 /* settings_after for an entry of the settings log, in the memory of the part. ST_AGAIN; ST_NO_MEMORY. */
-enum status change_entry(struct change *c, const struct backend_change *changes, int32_t count,
-                         struct settings_entry *entry) MUST_USE;
+MUST_USE enum status change_entry(struct change *c, const struct backend_change *changes, int32_t count,
+                                  struct settings_entry *entry);
 
 /* Writes c->record, which settings_write_prepare has set. done gets c->record.op. */
 void change_store(struct change *c, op_fn *done);

@@ -51,6 +51,6 @@ void turn_take(struct bridge_loop *l, struct topic_turn *t, const struct iggy_pl
 /* Ends a turn that is held. One that is in doubt stays taken until its claim expires. op.status: ST_OK. */
 void turn_give_back(struct topic_turn *t, op_fn *done);
 
-enum status turns_new(struct turns **out) MUST_USE; /* ST_NO_MEMORY */
+MUST_USE enum status turns_new(struct turns **out); /* ST_NO_MEMORY */
 void turns_free(struct turns *turns);               /* takes NULL */
 #endif

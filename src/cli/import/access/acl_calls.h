@@ -15,11 +15,11 @@
  * create ACLs there. The answers beside the list are cached for 30 s, because --follow calls this each second.
  * kind: of the row to defer, ROW_ACLS or ROW_LIST.
  */
-bool acl_calls_survey(struct import_run *r, struct import_side *side, enum verdict_kind kind,
-                      struct acl_evidence *out) MUST_USE;
+MUST_USE bool acl_calls_survey(struct import_run *r, struct import_side *side, enum verdict_kind kind,
+                               struct acl_evidence *out);
 
 /* Creates ACLs on the target. Sets refusals_out[i] to the reason if the target refuses ACL i. */
-bool acl_calls_create(struct import_run *r, struct acl_set acls, const char **refusals_out) MUST_USE;
+MUST_USE bool acl_calls_create(struct import_run *r, struct acl_set acls, const char **refusals_out);
 
 /* NULL: the metadata lacks this topic. */
 const rd_kafka_metadata_topic_t *listed_topic_named(const rd_kafka_metadata_t *metadata, const char *name);

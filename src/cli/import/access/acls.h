@@ -8,5 +8,5 @@
  * Creates the ACLs of the selection that the target lacks, and deletes none. --verify compares them, and
  * --dry-run looks for obstacles. Comes last, because the new ACLs apply to the import too.
  */
-bool acls_carry_over(struct import_run *r) MUST_USE;
+MUST_USE bool acls_carry_over(struct import_run *r);
 #endif

@@ -5,5 +5,5 @@
 #include "cli/import/run.h"
 
 /* Prints notes, with names where the source and the loaded librdkafka give them. Comes after groups_read. */
-bool left_behind_note(struct import_run *r) MUST_USE;
+MUST_USE bool left_behind_note(struct import_run *r);
 #endif

@@ -9,7 +9,7 @@
  * Comes after groups_read. A selected name that the user may not describe gets an unknown row. A list that may
  * lack other names is marked with run_unproven. A name in --topics that the source lacks is reported.
  */
-bool visibility_check(struct import_run *r) MUST_USE;
+MUST_USE bool visibility_check(struct import_run *r);
 
 /* The job's selection, in the run's arena. resource: ACL_TOPIC or ACL_GROUP. */
 struct name_scope visibility_scope(struct import_run *r, int8_t resource);

@@ -9,7 +9,7 @@ void run_once(struct import_job *job, struct import_run *r);
 void run_release(struct import_run *r); /* r may be zeroed */
 
 /* Sets the run's groups: those with a position in its topics, or with an error, sorted by name. */
-bool groups_read(struct import_run *r) MUST_USE;
+MUST_USE bool groups_read(struct import_run *r);
 
 /*
  * Gives each group its positions on the target, except in stopped partitions. A group that is active or has
@@ -17,5 +17,5 @@ bool groups_read(struct import_run *r) MUST_USE;
  * Two cases get a note, and are differences for --verify: only the target has a position, or the
  * target has deleted a group's next record.
  */
-bool groups_carry_over(struct import_run *r) MUST_USE;
+MUST_USE bool groups_carry_over(struct import_run *r);
 #endif
