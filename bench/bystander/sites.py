@@ -1,10 +1,9 @@
-"""The servers of a row. Kafka stays, so that its code stays compiled. All others are new for each row."""
+"""Which servers a row gets. Kafka stays, so that its code stays compiled. All others are new for each row."""
 
 import contextlib
 import functools
 import hashlib
 import os
-import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -12,7 +11,7 @@ from typing import Any
 
 from compare.loads import Loads
 from compare.processes import wait_until
-from compare.servers import ADMIN_SECONDS, LISTENERS, Servers, Subject, start_kafka
+from compare.servers import ADMIN_SECONDS, LISTENERS, Listener, Servers, Subject
 
 from tests.support.kwire import Conn, rnd
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports
@@ -21,18 +20,12 @@ SCRAM, SCRAM_CODE, SCRAM_ITERATIONS = "SCRAM-SHA-256", 1, 4096
 CHECK_MS = 500  # between two checks of retention and compaction
 TOPICS_IN_REQUEST = 200
 
-KAFKA_SETTINGS = """\
-listeners=CONTROLLER://127.0.0.1:{controller_port},{listeners}
-advertised.listeners={listeners}
-listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT
-ssl.keystore.type=PEM
-ssl.keystore.location={keystore}
-sasl.enabled.mechanisms=SCRAM-SHA-256
-listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
-log.retention.check.interval.ms={check_ms}
-log.cleaner.backoff.ms={check_ms}
-log.segment.delete.delay.ms=50
-log.initial.task.delay.ms=50"""
+KAFKA_SETTINGS: dict[str, object] = {
+    "sasl.enabled.mechanisms": SCRAM,
+    "listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
+    "log.retention.check.interval.ms": CHECK_MS,
+    "log.cleaner.backoff.ms": CHECK_MS,
+}
 
 # As in Kafka's settings, a new group does not wait for more members.
 OUR_SETTINGS = {"LISTENERS": f"{LISTENERS},SASL_PLAINTEXT://127.0.0.1:0", "HTTP_ADDR": "127.0.0.1:0",
@@ -97,22 +90,14 @@ class Site:
 class Sites:
     def __init__(self, stack: contextlib.ExitStack, folder: Path, old_program: str | None) -> None:
         """The stack ends Kafka."""
-        self.stack, self.folder, self.old_program = stack, folder, old_program
+        self.servers = Servers(stack, folder, old_program)
         self.loads = Loads(stack, folder, "-")
 
     @functools.cached_property
     def kafka(self) -> Site:
-        servers = Servers(self.stack, self.folder, None)
-        ports = {protocol: free_ports() for protocol in ("PLAINTEXT", "SSL", "SASL_PLAINTEXT")}
-        port, data = ports["PLAINTEXT"], self.folder / "kafka/data"
-
-        listeners = ",".join(f"{protocol}://127.0.0.1:{number}" for protocol, number in ports.items())
-        settings = KAFKA_SETTINGS.format(controller_port=port + 1, listeners=listeners, check_ms=CHECK_MS,
-                                         keystore=servers.certificate.both)
-        pid = start_kafka(self.stack, data.parent, port, settings).pid
-
-        subject = Subject("kafka", port, pid, ports["SSL"], late_deletions=data)
-        site = Site(subject, f"127.0.0.1:{ports['SASL_PLAINTEXT']}", SCRAM, data, servers.authority.ca, self.loads)
+        sasl = Listener("SASL_PLAINTEXT", "SASL_PLAINTEXT", free_ports())
+        subject, data = self.servers.start_kafka(sasl, settings=KAFKA_SETTINGS), self.servers.folder / "kafka/data"
+        site = Site(subject, f"127.0.0.1:{sasl.port}", SCRAM, data, self.servers.authority.ca, self.loads)
         add_user(site)
         return site
 
@@ -139,9 +124,8 @@ class Sites:
                 yield self.kafka
                 return
 
-            folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=self.folder)))
-            cleaner_ms = int(settings.get("RETENTION_CHECK_MS", 60_000))
-            yield self.ours(Servers(stack, folder, self.old_program, cleaner_ms), name, settings)
+            servers = stack.enter_context(self.servers.fresh(int(settings.get("RETENTION_CHECK_MS", 60_000))))
+            yield self.ours(servers, name, settings)
 
 
 def add_user(kafka: Site) -> None:

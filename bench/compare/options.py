@@ -25,7 +25,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--bystander", action="store_true", help="the delays of three small clients beside one heavy neighbour")
     group.add_argument("--seconds", type=float, metavar="N", help="the length of a run; 1, 60 with --headline, or 4 with --bystander")
     group.add_argument("--servers", type=server_names, metavar="LIST", help=f"some of {','.join(SERVERS)}")
-    group.add_argument("--old", metavar="PROGRAM", help="an earlier build, which runs as old-log and old-bridge; also for --cutover")
+    group.add_argument("--old", metavar="PROGRAM", help="an earlier build, which runs as old-log and old-bridge")
     group.add_argument("--json", metavar="FILE", help="save all runs")
     group.add_argument("--markdown", metavar="FILE", help="write the tables for bench/README.md")
     group.add_argument("--chart", metavar="FILE", help="--headline: draw the figures of the README as SVG")

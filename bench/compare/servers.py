@@ -1,4 +1,4 @@
-"""The servers of the comparison, all on 127.0.0.1. They are killed at the end, because their data are not needed."""
+"""The one rig that starts the servers of a comparison, all on 127.0.0.1. They are killed at the end, because their data are not needed."""
 
 import contextlib
 import functools
@@ -7,8 +7,9 @@ import re
 import select
 import signal
 import subprocess
+import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -26,14 +27,17 @@ ADMIN_SECONDS = 120
 LISTENERS = "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0"
 
 # Kafka deletes the files of a deleted topic a minute later, which would be during another server's run.
-KAFKA_SETTINGS = """\
-listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port},SSL://127.0.0.1:{tls_port}
-advertised.listeners=PLAINTEXT://127.0.0.1:{port},SSL://127.0.0.1:{tls_port}
-listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL
-ssl.keystore.type=PEM
-ssl.keystore.location={keystore}
-log.segment.delete.delay.ms=50
-log.initial.task.delay.ms=50"""
+KAFKA_SETTINGS = {"log.segment.delete.delay.ms": 50, "log.initial.task.delay.ms": 50, "ssl.keystore.type": "PEM"}
+
+
+@dataclass(frozen=True)
+class Listener:
+    """A further listener of Kafka."""
+
+    name: str
+    protocol: str
+    port: int
+    advertised_port: int = 0  # 0: the same
 
 
 @dataclass(frozen=True)
@@ -111,7 +115,7 @@ def kill_kafka(pid_file: Path) -> None:
         os.close(handle)
 
 
-def start_kafka(stack: contextlib.ExitStack, folder: Path, port: int, settings: str = "",
+def spawn_kafka(stack: contextlib.ExitStack, folder: Path, port: int, settings: str = "",
                 wrapper: tuple[str, ...] = ()) -> Start:
     """The time leaves out the formatting of the folder. wrapper: a command that runs Kafka."""
     stack.callback(kill_kafka, folder / "pid")
@@ -150,6 +154,12 @@ class Servers:
         self.certificate = self.authority.issue()
         self.pids: list[int] = []
 
+    @contextlib.contextmanager
+    def fresh(self, cleaner_ms: int = 60_000, is_persisted: bool = False, wrapper: tuple[str, ...] = ()) -> Iterator[Servers]:
+        """Further servers, which end with the block, and whose data is then deleted."""
+        with tempfile.TemporaryDirectory(dir=self.folder) as folder, contextlib.ExitStack() as stack:
+            yield Servers(stack, Path(folder), self.old_program, cleaner_ms, is_persisted, wrapper)
+
     def start(self, name: str) -> Subject:
         """name: one of options.SERVERS."""
         if name.startswith("kafka"):
@@ -162,7 +172,7 @@ class Servers:
     def start_another(self, server: str, stack: contextlib.ExitStack, folder: Path) -> Start:
         """With one listener and without TLS. The caller's stack ends the process."""
         if server == "kafka":
-            return start_kafka(stack, folder, free_ports())
+            return spawn_kafka(stack, folder, free_ports())
 
         began = time.monotonic()
         settings = self.bridge_settings(folder.name) if server.endswith("bridge") else {}
@@ -225,15 +235,25 @@ class Servers:
         self.pids.append(node.start().processes[0].pid)
         return self.pids[-1], node.iggy_address
 
+    def start_kafka(self, *more: Listener, settings: dict[str, object] | None = None, wrapper: tuple[str, ...] = ()) -> Subject:
+        """At most once. It has the listeners PLAINTEXT and SSL, and its data in `late_deletions`."""
+        folder, port, tls_port = self.subfolder("kafka"), free_ports(), free_ports()
+        public = [Listener("PLAINTEXT", "PLAINTEXT", port), Listener("SSL", "SSL", tls_port), *more]
+        every = [*public, Listener("CONTROLLER", "PLAINTEXT", port + 1)]
+        own: dict[str, object] = {
+            "listeners": ",".join(f"{one.name}://127.0.0.1:{one.port}" for one in every),
+            "advertised.listeners": ",".join(f"{one.name}://127.0.0.1:{one.advertised_port or one.port}" for one in public),
+            "listener.security.protocol.map": ",".join(f"{one.name}:{one.protocol}" for one in every),
+            "ssl.keystore.location": self.certificate.both,
+        }
+
+        lines = "\n".join(f"{key}={value}" for key, value in (own | KAFKA_SETTINGS | (settings or {})).items())
+        self.pids.append(spawn_kafka(self.stack, folder, port, lines, wrapper).pid)
+        return Subject("kafka", port, self.pids[-1], tls_port, late_deletions=folder / "data")
+
     @functools.cached_property
     def kafka(self) -> Subject:
-        folder, port = self.subfolder("kafka"), free_ports()
-        tls_port = free_ports()
-        settings = KAFKA_SETTINGS.format(port=port, controller_port=port + 1, tls_port=tls_port,
-                                         keystore=self.certificate.both)
-
-        self.pids.append(start_kafka(self.stack, folder, port, settings).pid)
-        return Subject("kafka", port, self.pids[-1], tls_port, late_deletions=folder / "data")
+        return self.start_kafka()
 
 
 def port_of(address: str) -> int:

@@ -1,14 +1,13 @@
-"""The servers of a run. Except in a first run, Kafka stays, so that its code stays compiled. All others are always new."""
+"""Which servers a run gets. Except in a first run, Kafka stays, so that its code stays compiled. All others are always new."""
 
 import contextlib
 import functools
-import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from compare.processes import compile_c, read_line, spawn
-from compare.servers import LISTENERS, Servers, Subject, port_of, start_kafka
+from compare.servers import LISTENERS, Listener, Servers, Subject, port_of
 
 from tests.support.preload import compile_library
 from tests.support.server import free_ports
@@ -21,14 +20,6 @@ CHECKS_IN_RUN, CHECK_MS_MAX, CHECK_MS_MIN = 12, 5000, 100  # of retention
 
 # Only the syncs of Kafka's topics with this prefix are slow, so that one warm broker serves both disks.
 SLOW_PREFIX = "on-slow-disk"
-
-KAFKA_SETTINGS = """\
-listeners=CONTROLLER://127.0.0.1:{controller_port},{listeners}
-advertised.listeners={advertised}
-listener.security.protocol.map=CONTROLLER:PLAINTEXT,{protocols}
-log.retention.check.interval.ms={check_ms}
-log.segment.delete.delay.ms=50
-log.initial.task.delay.ms=50"""
 
 
 class Link:
@@ -62,7 +53,7 @@ class Site:
 class Sites:
     def __init__(self, stack: contextlib.ExitStack, folder: Path, old_program: str | None, seconds: float) -> None:
         """seconds: of a run. The stack ends Kafka."""
-        self.stack, self.folder, self.old_program = stack, folder, old_program
+        self.stack, self.folder, self.servers = stack, folder, Servers(stack, folder, old_program)
         self.relay = compile_c("delay", folder)
         library = compile_library("support/slow_disk", folder)
         self.slow_disk = ("env", f"LD_PRELOAD={library}", f"SLOW_SYNC_US={SLOW_SYNC_MS * 1000}")
@@ -72,35 +63,20 @@ class Sites:
     @functools.cached_property
     def kafka(self) -> dict[int, Site]:
         """By the round trip. Each link has a listener that advertises it, so no connection goes around it."""
-        folder, port = self.folder / "kafka", free_ports()
         links = {ms: Link(self.stack, self.relay, free_ports(), ms) for ms in {row.round_trip_ms for row in ROWS} - {0}}
-        ports = {"PLAINTEXT": (port, port)} | {f"FAR{ms}": (link.target_port, link.port) for ms, link in links.items()}
+        listeners = [Listener(f"FAR{ms}", "PLAINTEXT", link.target_port, link.port) for ms, link in links.items()]
+        near = self.servers.start_kafka(*listeners, settings={"log.retention.check.interval.ms": self.check_ms},
+                                        wrapper=(*self.slow_disk, f"SLOW_PATHS={SLOW_PREFIX}"))
 
-        settings = KAFKA_SETTINGS.format(
-            controller_port=port + 1,
-            listeners=",".join(f"{name}://127.0.0.1:{own}" for name, (own, _) in ports.items()),
-            advertised=",".join(f"{name}://127.0.0.1:{public}" for name, (_, public) in ports.items()),
-            protocols=",".join(f"{name}:PLAINTEXT" for name in ports),
-            check_ms=self.check_ms,
-        )
-        start = start_kafka(self.stack, folder, port, settings, (*self.slow_disk, f"SLOW_PATHS={SLOW_PREFIX}"))
-        near = Subject("kafka", port, start.pid, late_deletions=folder / "data")
+        data = self.folder / "kafka/data"
+        return {0: Site(near, near, data)} | {ms: Site(replace(near, port=link.port), near, data, link) for ms, link in links.items()}
 
-        far = {ms: Site(replace(near, port=link.port), near, folder / "data", link) for ms, link in links.items()}
-        return {0: Site(near, near, folder / "data")} | far
-
-    @contextlib.contextmanager
-    def new_servers(self, name: str, row: Row) -> Iterator[Servers]:
+    def new_servers(self, name: str, row: Row) -> contextlib.AbstractContextManager[Servers]:
         quota = [f"SYNC_GAP_US={1_000_000 // row.syncs_per_second}"] if row.syncs_per_second else []
-        with tempfile.TemporaryDirectory(dir=self.folder) as folder, contextlib.ExitStack() as stack:
-            yield Servers(stack, Path(folder), self.old_program, self.check_ms,
-                          is_persisted=name == "bridge-sync",
-                          wrapper=(*self.slow_disk, *quota) if row.has_slow_disk else ())
+        return self.servers.fresh(self.check_ms, name == "bridge-sync", (*self.slow_disk, *quota) if row.has_slow_disk else ())
 
     def new_kafka(self, servers: Servers) -> Site:
-        folder, port = servers.subfolder("kafka"), free_ports()
-        kafka = Subject("kafka", port, start_kafka(servers.stack, folder, port).pid)
-        return Site(kafka, kafka, folder / "data")
+        return Site(servers.kafka, servers.kafka, servers.folder / "kafka/data")
 
     def nearby(self, servers: Servers, name: str, row: Row, settings: dict[str, str]) -> Site:
         if "bridge" in name:
