@@ -1,9 +1,12 @@
 /*
- * The library that the campaign loads into the server. It makes calls fail, moves the clocks, and keeps the
+ * The library of the campaign and of power cuts. It makes calls fail, moves the clocks, and keeps the
  * simulated disk. It treats all files of the volume alike, whatever their names and formats.
  *
- * CAMPAIGN_CONTROL  a file with struct control, which machine.py changes while the server runs
- * CAMPAIGN_VOLUME   the mount point of the volume
+ * Each variable may be missing.
+ *
+ * CAMPAIGN_CONTROL  a file with struct control, which machine.py changes while the server runs. Without it, the
+ *                   volume is an ordinary folder (Disk of disk.py)
+ * CAMPAIGN_VOLUME   the mount point of the volume, or that folder
  * CAMPAIGN_BOOT_ID  a file that the server reads instead of the kernel's boot_id
  * CAMPAIGN_DISK     only for a simulated volume, whose files are then the page cache: a folder with
  *                     INODE        the bytes of a file that are on the disk
@@ -95,13 +98,21 @@ __attribute__((constructor)) static void begin(void) {
     volume = getenv("CAMPAIGN_VOLUME");
     disk = getenv("CAMPAIGN_DISK");
     boot_id = getenv("CAMPAIGN_BOOT_ID");
-    require(path && volume && boot_id && stat(volume, &st) == 0, "environment");
-    device = st.st_dev;
+    if (volume) {
+        require(stat(volume, &st) == 0, volume);
+        device = st.st_dev;
+    }
+    if (!path)
+        return;
 
     const int fd = real_open(AT_FDCWD, path, O_RDWR, 0);
     control = mmap(NULL, sizeof *control, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     require(control != MAP_FAILED, path);
     close(fd);
+}
+
+static bool is_ordinary_folder(void) {
+    return control == &unused;
 }
 
 /* ---- faults ---- */
@@ -350,6 +361,12 @@ static int sync_with(long call, int fd) {
         return (int)syscall(call, fd);
     may_die();
 
+    /* The real call gives a sync its usual duration. The copy is made at its beginning or at its end. */
+    static _Atomic unsigned count;
+    const bool takes_time = disk && is_ordinary_folder(), copies_first = __builtin_parity(count++);
+    if (takes_time && !copies_first)
+        syscall(call, fd);
+
     int error = 0;
     if (disk) {
         pthread_mutex_lock(&disk_lock);
@@ -363,6 +380,8 @@ static int sync_with(long call, int fd) {
         error = errno;
     }
 
+    if (takes_time && copies_first)
+        syscall(call, fd);
     if (error)
         control->faults[CALL_SYNC].failed++;
     if (control->sync_us > 0)
@@ -438,10 +457,17 @@ int open(const char *path, int flags, ...) {
 
 int open64(const char *path, int flags, ...) __attribute__((alias("open")));
 
+/* Unlike a tmpfs, an ordinary file system gives a new file the inode of a deleted one. So that stays open. */
+static void keep_inode(int at_fd, const char *path) {
+    if (disk && is_ordinary_folder())
+        real_open(at_fd, path, O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
+}
+
 /* The lock keeps a name from changing while store_names reads its folder. */
 int renameat(int from_fd, const char *from, int to_fd, const char *to) {
     may_die();
     pthread_mutex_lock(&disk_lock);
+    keep_inode(to_fd, to);
     const int result = (int)syscall(SYS_renameat2, from_fd, from, to_fd, to, 0);
     pthread_mutex_unlock(&disk_lock);
     return result;
@@ -455,6 +481,7 @@ int linkat(int from_fd, const char *from, int to_fd, const char *to, int flags) 
 int unlinkat(int at_fd, const char *path, int flags) {
     may_die();
     pthread_mutex_lock(&disk_lock);
+    keep_inode(at_fd, path);
     const int result = (int)syscall(SYS_unlinkat, at_fd, path, flags);
     pthread_mutex_unlock(&disk_lock);
     return result;
@@ -488,7 +515,7 @@ int clock_gettime(clockid_t id, struct timespec *out) {
 }
 
 int epoll_pwait(int epoll, struct epoll_event *events, int count, int wait_ms, const sigset_t *mask) {
-    const int shorter_ms = wait_ms > WAIT_MS_MAX ? WAIT_MS_MAX : wait_ms;
+    const int shorter_ms = wait_ms > WAIT_MS_MAX && !is_ordinary_folder() ? WAIT_MS_MAX : wait_ms;
     return (int)syscall(SYS_epoll_pwait, epoll, events, count, shorter_ms, mask, _NSIG / 8);
 }
 

@@ -13,12 +13,11 @@ import struct
 import subprocess
 from contextlib import suppress
 
+from tests.storage.campaign.disk import LOST, PAGE_BYTES, PENDING, list_folder, page_states, read, sync_names, synced_names, write_back
+
 MIB = 1 << 20
 SIZE_BYTES = 400 * MIB
 INODES = 4096
-PAGE_BYTES = 4096
-DIRTY, LOST = 1, 2  # enum page of preload.c
-PENDING = struct.Struct("qq")  # struct pending of preload.c
 MS_REMOUNT = 32
 SHUTDOWN, WITHOUT_LOG_FLUSH = 0x8004587D, 2  # EXT4_IOC_SHUTDOWN and XFS_IOC_GOINGDOWN are the same call
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -45,10 +44,6 @@ def remount(image, path):
     os.rmdir(path)
     os.mkdir(path)
     run("mount", "-o", "loop", image, path)
-
-
-def read(path):
-    return path.read_bytes() if path.exists() else b""
 
 
 class Tmpfs:
@@ -188,7 +183,7 @@ class Simulated:
 
         current = {}
         for folder, _, _ in os.walk(self.data, topdown=False):
-            current[os.stat(folder).st_ino] = names = self._list(folder)
+            current[os.stat(folder).st_ino] = names = list_folder(folder)
             for name, (inode, _) in names.items():
                 os.rename(os.path.join(folder, name), aside / str(inode))
                 with suppress(FileNotFoundError):  # a rename between two links of one file does nothing
@@ -203,15 +198,9 @@ class Simulated:
         for name, value in limits.items():
             self.cache.limit(name, value)
 
-    @staticmethod
-    def _list(folder):
-        with os.scandir(folder) as entries:
-            return {entry.name: (entry.inode(), entry.is_dir()) for entry in entries}
-
     def _restore_folder(self, inode, path, current, kept, random):
         """A folder has its synced names or its current ones. kept: a path -> its file on the disk."""
-        entries = [entry.split(" ", 2) for entry in read(self.disk / f"{inode}.names").decode().split("\0")[:-1]]
-        synced = {name: (int(number), kind == "d") for number, kind, name in entries}
+        synced = synced_names(self.disk, inode)
         names = synced if random and random.random() < 0.5 else current.get(inode, synced)
 
         for name, (child, is_folder) in sorted(names.items()):
@@ -227,19 +216,17 @@ class Simulated:
                 self._restore_file(child, path / name, random)
                 kept[path / name] = self.disk / str((path / name).stat().st_ino)
 
-        lines = (f"{child} {'fd'[is_folder]} {name}\0" for name, (child, is_folder) in self._list(path).items())
-        kept[path] = self.disk / f"{path.stat().st_ino}.names"
-        kept[path].write_text("".join(lines))
+        kept[path] = sync_names(self.disk, path)
 
     def _restore_file(self, inode, path, random):
-        stored, state = self.disk / str(inode), read(self.disk / f"{inode}.pages").ljust(PENDING.size, b"\0")
+        stored, state = self.disk / str(inode), page_states(self.disk, inode)
         is_settled = path.exists() and stored.exists() and stored.stat().st_size == path.stat().st_size
         if random and is_settled and not any(state):
             return
 
         cached, content = read(path), bytearray(read(stored))
         if path.exists():
-            self._write_back(cached, content, state, random)
+            write_back(cached, content, state, random)
         if not random and LOST not in state[PENDING.size :]:
             assert content == cached, f"{path} was written with a call that preload.c does not have"
 
@@ -249,22 +236,6 @@ class Simulated:
             if before:
                 os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
         (self.disk / str(path.stat().st_ino)).write_bytes(content)
-
-    @staticmethod
-    def _write_back(cached, content, state, random):
-        """Adds to the content what has reached the disk without a sync: the new size or not, and dirty pages."""
-        cut = PENDING.unpack_from(state)[0] - 1
-        share = random.choice((0, 0.5, 0.9, 1)) if random else 1
-        end = min(len(cached), len(content), len(content) if cut < 0 else cut)
-        if share == 1 or (share > 0 and random.random() < 0.7):
-            del content[end:]
-            content.extend(bytes(len(cached) - end))
-            end = len(cached)
-
-        for page, kind in enumerate(state[PENDING.size :]):
-            first, last = page * PAGE_BYTES, min(end, (page + 1) * PAGE_BYTES)
-            if kind == DIRTY and first < last and (share == 1 or random.random() < share):
-                content[first:last] = cached[first:last]
 
 
 class Real:

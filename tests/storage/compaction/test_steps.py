@@ -6,7 +6,6 @@ then opens all images, as the partitions of one topic.
 """
 
 import contextlib
-import copy
 import errno
 import re
 import socket
@@ -17,8 +16,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.storage.campaign.disk import LIBRARY, Disk
 from tests.storage.durability.load import PATIENCE_S, connect, fetch
-from tests.storage.power.disk import Disk
 from tests.support.builds import binary
 from tests.support.deployment import deployment
 from tests.support.kwire import batch, batches, mktopic, perr, produce
@@ -121,7 +120,7 @@ def wait_for_compaction(server, count):
 
 
 @contextlib.contextmanager
-def stepping(server, preload, answer):
+def stepping(server, preload, answer, disk=None):
     """Runs the server. answer(partition, step) decides about each step, for example "create .merge"."""
     errors, started = [], threading.Event()
 
@@ -140,8 +139,8 @@ def stepping(server, preload, answer):
     with socket.create_server(("127.0.0.1", 0)) as listener:
         thread = threading.Thread(target=serve, daemon=True)
         thread.start()
-        command = preload("storage/compaction/steps", DISK_STEPS=listener.getsockname()[1], DISK_JOURNAL=f"{server.folder}/journal")
-        command[1] += ":" + preload("storage/power/journal")[1].removeprefix("LD_PRELOAD=")
+        command = preload("storage/compaction/steps", DISK_STEPS=listener.getsockname()[1], **(disk.environment if disk else {}))
+        command[1] += ":" + preload(LIBRARY)[1].removeprefix("LD_PRELOAD=")
         try:
             with server.start(command):
                 started.set()
@@ -164,14 +163,12 @@ def number_of_last(steps):
 def run_and_take_images(preload, image, skipped=None):
     """Compacts an image, and returns all steps and images. skipped: (step, n), whose nth call is left out."""
     server = server_with([image], COMPACT)
-    disk_at_start, folder, steps, images = Disk(server.data), folder_of(server, 0), [], []
+    disk, folder, steps, images = Disk(server.data, f"{server.folder}/disk"), folder_of(server, 0), [], []
 
     def answer(partition, step):
         with connect(server) as conn:
             check(conn, partition)
 
-        disk = copy.deepcopy(disk_at_start)
-        disk.replay(f"{server.folder}/journal")
         for one in (image_of(folder), *disk.each_after_power_cut(folder)):
             if one not in images:
                 images.append(one)
@@ -179,7 +176,7 @@ def run_and_take_images(preload, image, skipped=None):
         steps.append(step)
         return SKIP if (step, number_of_last(steps)) == skipped else GO
 
-    with stepping(server, preload, answer):
+    with stepping(server, preload, answer, disk):
         wait_for_compaction(server, 1)
     return steps, images
 

@@ -66,8 +66,7 @@ def test_every_acknowledged_change_survives_a_kill(server):
 def test_members_survive_a_reboot_but_no_power_cut(server, preload, tmp_path):
     def boot(name):
         (tmp_path / name).write_text(name)
-        (tmp_path / "journal").unlink(missing_ok=True)
-        server.start(preload("storage/power/journal", DISK_JOURNAL=tmp_path / "journal", DISK_BOOT_ID=tmp_path / name))
+        server.start(preload("storage/campaign/preload", CAMPAIGN_BOOT_ID=tmp_path / name))
 
     members = join_both(server)
     for end in (server.stop, server.kill):

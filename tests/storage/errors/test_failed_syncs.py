@@ -12,11 +12,11 @@ import pytest
 
 from tests import TESTS
 from tests.storage.campaign import volumes
+from tests.storage.campaign.disk import LIBRARY, Disk
 from tests.storage.durability.load import PATIENCE_S
 from tests.storage.durability.test_disk import flip
 from tests.storage.errors.disks import run
 from tests.storage.errors.steered import STORAGE_ERROR, numbered, one
-from tests.storage.power.disk import Disk
 from tests.support.asks import LATEST, commit, commits, offset_at, try_commit
 from tests.support.gated import one_in
 from tests.support.joins import heartbeat, join_classic
@@ -30,7 +30,7 @@ class Simulated:
     """Syncs fail in a library. What the file gets meanwhile is not on the disk, unless it is written again."""
 
     def __init__(self, start, folder):
-        self.faults, self.journal = folder / "faults", folder / "journal"
+        self.faults, self.records = folder / "faults", folder / "disk"
         self.server = start(libraries={"storage/power/faults": {"DISK_FAULTS": self.faults}})
 
     @contextlib.contextmanager
@@ -42,15 +42,13 @@ class Simulated:
 
     def restart(self, end):
         getattr(self.server, end)()
-        self.disk, self.inode = Disk(self.server.data), self.path.stat().st_ino
-        content = self.disk.files[self.inode].synced
-        content[:] = self.synced.ljust(len(content), b"\0")[: len(content)]
-        self.server.libraries = {"storage/power/journal": {"DISK_JOURNAL": self.journal}}
+        self.disk, size = Disk(self.server.data, self.records), self.path.stat().st_size
+        self.disk.synced(self.path).write_bytes(self.synced.ljust(size, b"\0")[:size])
+        self.server.libraries = {LIBRARY: self.disk.environment}
         self.server.start()
 
     def lose_cache(self):
-        self.disk.replay(self.journal)
-        self.path.write_bytes(self.disk.files[self.path.stat().st_ino].latest())
+        self.path.write_bytes(self.disk.latest(self.path))
         self.server.libraries = {}
 
 
@@ -141,21 +139,19 @@ def test_a_failed_sync_of_commits_is_logged_and_the_server_is_not_ready_while_co
 
 
 def test_damage_in_records_that_a_stop_has_left_synced_is_not_cut_off(start, tmp_path):
-    boot, writes = tmp_path / "boot", tmp_path / "writes"
+    boot = tmp_path / "boot"
     boot.write_text("first boot")
-    server = start(libraries={"storage/power/journal": {"DISK_JOURNAL": writes, "DISK_BOOT_ID": boot}})
+    server = start(libraries={LIBRARY: {"CAMPAIGN_BOOT_ID": boot}})
     server.create("t")
     for number in range(150):
         server.store("t", one(b"%04d" % number + bytes(100)))
     server.kill()
     journals = server.journals()
-    writes.unlink()
     server.start()
     wait_until(lambda: not journals & server.journals(), "the journal is not replayed", PATIENCE_S)
     assert server.stop() == 0
 
     boot.write_text("second boot")
-    writes.unlink()
     (segment,) = server.segments()
     flip(segment, segment.stat().st_size * 2 // 3)
     damaged = segment.read_bytes()

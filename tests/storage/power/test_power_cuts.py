@@ -17,11 +17,11 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer as StockProducer
 
+from tests.storage.campaign.disk import LIBRARY, Disk
 from tests.storage.durability.load import PATIENCE_S, Acknowledged, Producer, TopicMaker, compare, create, stored
 from tests.storage.durability.test_offsets import PARTITIONS as COMMITTED_PARTITIONS
 from tests.storage.durability.test_offsets import TOPIC as COMMITTED_TOPIC
 from tests.storage.durability.test_offsets import Committer, fetch_all
-from tests.storage.power.disk import Disk
 from tests.storage.power.readers import HABITS, Groups, Java, Librdkafka
 from tests.support import effort
 from tests.support.builds import binary
@@ -44,13 +44,12 @@ class Machine:
         os.mkdir(self.server.data)
         self.acknowledged, self.committers, self.boots = Acknowledged(), [], 0
 
-    def boot(self):
+    def boot(self, disk=None):
         self.boots += 1
-        self.journal, boot_id = (os.path.join(self.folder, f"{name}-{self.boots}") for name in ("journal", "boot-id"))
-        with open(boot_id, "w", encoding="ascii") as file:
-            file.write(f"boot {self.boots}\n")
-        self.disk = Disk(self.server.data)
-        self.server.start(self.preload("storage/power/journal", DISK_JOURNAL=self.journal, DISK_BOOT_ID=boot_id), seconds=60)
+        boot_id = Path(self.folder, "boot-id")
+        boot_id.write_text(f"boot {self.boots}\n")
+        self.disk = disk or Disk(self.server.data, Path(self.folder, f"disk-{self.boots}"))
+        self.server.start(self.preload(LIBRARY, **self.disk.environment, CAMPAIGN_BOOT_ID=boot_id), seconds=60)
 
     def create_topics(self):
         for topic, partitions in (("load-0", 3), ("load-1", 3), (COMMITTED_TOPIC, COMMITTED_PARTITIONS)):
@@ -76,11 +75,10 @@ class Machine:
     def cut_power(self, chance=None):
         """The data folder is replaced by one that the disk may have after the cut."""
         old, new = self.server.data, os.path.join(self.folder, f"data-{self.boots}")
-        self.disk.replay(self.journal)
         self.disk.write_after_power_cut(new, chance or self.random)
         self.server.data = new
         shutil.rmtree(old)
-        os.unlink(self.journal)
+        shutil.rmtree(self.disk.records)
 
     def complaints(self):
         """What was acknowledged and is not there."""
@@ -194,10 +192,7 @@ def test_the_folders_of_the_first_acknowledged_record_survive(preload, tmp_path,
     create(machine.server.bootstrap, "first", 1)
     if killed_before:
         produce_and_kill(batch([(b"key", b"earlier")]), acks=1)
-        machine.disk.replay(machine.journal)
-        synced_names = machine.disk.folders
-        machine.boot()
-        machine.disk.folders = synced_names
+        machine.boot(Disk(machine.server.data, tmp_path / "disk", names_of=machine.disk))
     machine.acknowledged.add("first", 0, produce_and_kill(data, acks=-1), data, 1)
 
     machine.cut_power()
@@ -208,12 +203,11 @@ def test_the_folders_of_the_first_acknowledged_record_survive(preload, tmp_path,
 
 def test_a_data_folder_that_the_server_has_created_survives(preload, tmp_path):
     machine = Machine(preload, tmp_path, SEED)
-    disk = Disk(machine.server.data)
+    disk = Disk(machine.server.data, tmp_path / "disk")
     machine.server.data += "/new/data"
-    machine.boot()
+    machine.boot(disk)
     machine.server.kill()
 
-    disk.replay(machine.journal)
     disk.write_after_power_cut(tmp_path / "after", OnlyWhatWasSynced())
     assert (tmp_path / "after/new/data/catalog.db").exists()
 
@@ -257,7 +251,7 @@ def test_records_that_only_the_servers_journal_has(preload, tmp_path, start_from
     assert all(value in found for value in delivered) == (start_from != "its segments alone")
 
 
-def test_the_journal_has_every_write(preload, tmp_path):
+def test_the_simulator_sees_every_write(preload, tmp_path):
     """After an orderly stop, what disk.py computes is what the files contain."""
     machine = Machine(preload, tmp_path, SEED)
     machine.boot()
@@ -265,13 +259,6 @@ def test_the_journal_has_every_write(preload, tmp_path):
     for topic in ("load-0", "load-1"):
         create(machine.server.bootstrap, topic, 3)
     machine.under_load(1, machine.server.stop)
-    machine.disk.replay(machine.journal)
-    compared = 0
-    for path, _, names in os.walk(machine.server.data):
-        for name in [name for name in names if not name.startswith("reserve")]:  # space without content
-            with open(os.path.join(path, name), "rb") as file:
-                known = machine.disk.files.get(os.fstat(file.fileno()).st_ino)
-                content = file.read()
-            assert content == (known.latest() if known else b""), f"the journal has other content of {os.path.join(path, name)}"
-            compared += len(content)
-    assert compared > 0
+    files = [path for path in Path(machine.server.data).rglob("*") if path.is_file()]
+    assert any(path.stat().st_size for path in files)
+    assert not [path for path in files if machine.disk.latest(path) != path.read_bytes()]
