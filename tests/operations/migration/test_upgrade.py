@@ -1,6 +1,8 @@
 """This program continues the import of each release, and takes turns with the last one."""
 
+import contextlib
 import copy
+import sqlite3
 
 import pytest
 
@@ -20,7 +22,7 @@ def resume(deploy, tmp_path):
 
     def make(sample):
         folder = releases.unpack(sample, tmp_path / sample)
-        source, target = (deploy("embedded", data=str(folder / side)) for side in ("source", "target"))
+        source, target = (deploy("embedded", folder / side) for side in ("source", "target"))
         move = Move(Side(source.bootstrap), Side(target.bootstrap), folder)
         move.prefix, move.state = "", folder / "import.db"
         return move, target
@@ -28,14 +30,18 @@ def resume(deploy, tmp_path):
     return make
 
 
+def content_of(state):
+    with contextlib.closing(sqlite3.connect(state)) as database:
+        return list(database.iterdump())
+
+
 @pytest.mark.parametrize("sample", SAMPLES)
-def test_the_import_of_a_release_is_continued(resume, sample):
+def test_the_import_of_a_release_is_continued(resume, sample, tmp_path):
     move, _ = resume(sample)
-    content = move.state.read_bytes()
     assert move.run("--translate=orders:0:7") == "2\n"
     for mode in ("--dry-run", "--verify"):
         move.run(mode, code=None)
-    assert move.state.read_bytes() == content
+    assert content_of(move.state) == content_of(releases.unpack(sample, tmp_path / "untouched") / "import.db")
 
     write(move.source, "orders", numbered(20, 2, 40))
     move.source.commit("shop", ("orders", 0, 20))
