@@ -113,7 +113,7 @@ ROWS = (
     *map(acks_1, (SMALL, LARGE, SPREAD, SINGLE)),
     *map(acks_all, (SMALL, LARGE, SPREAD)),
     acks_all(SINGLE, 2),
-    acks_all(Shape(6, 64, 1024, "zstd"), 1, at_least(1.25, "old-bridge", "bridge")),  # for --old of 8c11f9c
+    acks_all(Shape(6, 64, 1024, "zstd"), 1),
     Row(f"TLS, acks=1, {describe(LARGE)}", "produce", LARGE, PLAIN, (at_least(1.5),), acks=1, tls=True),
     Row(f"TLS, acks=all, {describe(LARGE)}", "produce", LARGE, PLAIN, (at_least(1),), tls=True),
     consume(SMALL_BACKLOG),

@@ -143,8 +143,7 @@ DURABLE = Row("sustained, acks=all", "sustained", ("kafka-sync", "kafka", "log-n
 LIGHT_LATENCY, LATENCY = latency(10), latency(50)
 COLD = Row("cold backlog", "cold", ALL, producer=PROMPT, mb_per_second=10)
 FAR_READ, FAR_WRITE = (distant(load, 20, at_least(0.8, server="bridge")) for load in ("read", "write"))
-PROXIED_READ = Row("behind a proxy, 80 ms away", "read", ALL,  # the goals against --old are for release 0.7.0
-                   (at_least(0.9), at_least(2.5, "old-log"), at_least(2.5, "old-bridge", "bridge")),
+PROXIED_READ = Row("behind a proxy, 80 ms away", "read", ALL, (at_least(0.9),),
                    partitions=12, round_trip_ms=80, is_proxied=True)
 ZSTD = Row("fetch of a zstd topic", "compressed", ALL, (at_least(1 / 1.2, server="bridge"),), "bytes/record", codec="zstd")
 

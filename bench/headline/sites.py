@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from compare.processes import compile_c, read_line, spawn
-from compare.servers import LISTENERS, Listener, Servers, Subject, port_of
+from compare.servers import LISTENERS, Listener, Servers, Subject, port_of, spawn_kafka
 
 from tests.support.preload import compile_library
 from tests.support.server import free_ports
@@ -76,7 +76,10 @@ class Sites:
         return self.servers.fresh(self.check_ms, name == "bridge-sync", (*self.slow_disk, *quota) if row.has_slow_disk else ())
 
     def new_kafka(self, servers: Servers) -> Site:
-        return Site(servers.kafka, servers.kafka, servers.folder / "kafka/data")
+        """With none of the rig's settings."""
+        folder, port = servers.subfolder("kafka"), free_ports()
+        kafka = Subject("kafka", port, spawn_kafka(servers.stack, folder, port).pid)
+        return Site(kafka, kafka, folder / "data")
 
     def nearby(self, servers: Servers, name: str, row: Row, settings: dict[str, str]) -> Site:
         if "bridge" in name:

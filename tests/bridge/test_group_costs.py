@@ -21,6 +21,7 @@ from tests.support.wire import Client
 pytestmark = [pytest.mark.build("asan"), pytest.mark.protocol_0_12]
 
 KINDS = ["0.12", "node", APACHE[0]]
+LOADING, NOT_AVAILABLE = 14, 15
 TOPICS, PARTITIONS, ROUNDS = 30, 4, 5
 
 
@@ -147,6 +148,16 @@ def test_a_commit_to_the_cluster_log_follows_one_that_is_in_doubt():
         assert commits(conn, group)[topic, 0] == 5
 
 
+def count_offsets(conn, group):
+    """Asks again while the coordinator has no lease, as a client does."""
+
+    def answer():
+        found = conn.rq("OffsetFetch", 7, {"group": group, "topics": None})
+        return found["err"] not in (LOADING, NOT_AVAILABLE) and found
+
+    return len(pparts(done(wait_until(answer, "the coordinator"))))
+
+
 def test_a_commit_that_is_not_written_keeps_its_offsets_from_expiring(tmp_path, monkeypatch):
     library, minutes = compile_library("support/later_date", tmp_path), tmp_path / "minutes"
     with deployment("node", gateways=0, OFFSETS_RETENTION_MINUTES=1) as gateways:
@@ -163,12 +174,12 @@ def test_a_commit_that_is_not_written_keeps_its_offsets_from_expiring(tmp_path, 
 
             # The groups are checked in the order of their names.
             minutes.write_text("." * 9)
-            wait_until(lambda: not commits(conn, "stopped"), "the expiry")
-            assert len(commits(conn, "idle")) == PARTITIONS
+            wait_until(lambda: count_offsets(conn, "stopped") == 0, "the expiry")
+            assert count_offsets(conn, "idle") == PARTITIONS
 
             commit_all(conn, "idle", topic, 5)
             minutes.write_text("." * 12)
-            wait_until(lambda: not commits(conn, "idle"), "the expiry")
+            wait_until(lambda: count_offsets(conn, "idle") == 0, "the expiry")
 
 
 # ---- lag monitors ----

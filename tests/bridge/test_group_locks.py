@@ -242,9 +242,8 @@ def test_nobody_waits_for_a_gateway_that_has_restarted_or_stopped(kind):
 
 
 @pytest.mark.parametrize("kind", ONE_NODE)
-def test_a_silent_gateway_loses_its_group_and_drops_it_when_it_returns(kind, monkeypatch):
+def test_a_silent_gateway_loses_its_group_and_drops_it_when_it_returns(kind):
     """To Iggy, a paused process looks like a machine that has vanished: its connections stay open."""
-    lower_limits(monkeypatch, lock_silent_scans=4)
     with two_gateways(kind) as (_, first, second):
         member, bystander = join(first, "g"), join(first, "other")
         first.pause()

@@ -66,7 +66,8 @@ def test_late_records_do_not_follow_newer_ones(deploy, kind):
         write(conn, "orders", [b"1"])
 
         bridge.proxy.operation = SEND
-        assert perr(produce(conn, [("orders", 0, batch([(None, b"2")]))], timeout=500))["err"] != 0
+        while not bridge.proxy.held:  # the request can expire before its write leaves
+            assert perr(produce(conn, [("orders", 0, batch([(None, b"2")]))], timeout=500))["err"] != 0
         write(conn, "orders", [b"3"])
 
         assert bridge.proxy.deliver() == REQUEST_TOO_OLD

@@ -12,6 +12,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests.bridge.kinds import APACHE
+from tests.bridge.network.probes import nodes_up
 from tests.bridge.quiet import create as create_all
 from tests.operations.console.api_client import Api
 from tests.support.asks import TOPIC_RESOURCE, setting, write
@@ -141,10 +142,12 @@ def test_a_dead_node_shows_in_metadata_gauges_and_console_until_it_returns(kind,
 def test_a_node_is_out_of_sync_just_after_a_quick_restart(kind):
     """Iggy may still list it as in sync."""
     with serving(kind) as (site, conn):
+        wait_until(lambda: list(nodes_up(site.gateway).values()) == [1, 1, 1], "a connection to each node")
         with node_down(site, 1):
             pass
-        for view in views(conn):
-            assert [len(one["isr"]) for one in view["three"]] == [2, 2, 2]
+
+        # Another thread notices the restart. The node then counts as behind for longer than this wait.
+        wait_until(lambda: {len(one["isr"]) for view in views(conn) for one in view["three"]} == {2}, "two replicas in sync", 20)
 
 
 @pytest.mark.needs("kafka")

@@ -32,7 +32,7 @@ static const char schema[] =
     "ROWID;"
     "COMMIT";
 
-/* Version 0.3 does not know these tables, and can still use the file: the trigger also runs there. */
+/* A file of version 0.3 lacks these tables. */
 #define LATER_TABLES(schema_name)                                                           \
     "CREATE TABLE " schema_name ".verified (id INTEGER PRIMARY KEY, target_end INT);"       \
     "CREATE TABLE " schema_name ".sizes (id INT, source_end INT, bytes INT,"                \

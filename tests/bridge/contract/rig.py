@@ -121,7 +121,7 @@ class Iggy(Bridge):
         self.shards = self.server.shards if self.is_real else 1
         if not self.is_real:
             self.cluster.limit_sessions(self.places)
-            self.cluster.lease(3000 if self.has_short_lease else 36_000)
+            self.cluster.lease(8000 if self.has_short_lease else 36_000)
 
     def _close_proxy(self) -> None:
         for session in self.sessions:

@@ -41,6 +41,7 @@ def test_the_import_of_a_release_is_continued(resume, sample, tmp_path):
     assert move.run("--translate=orders:0:7") == "2\n"
     for mode in ("--dry-run", "--verify"):
         move.run(mode, code=None)
+        assert move.code in (0, 1)
     assert content_of(move.state) == content_of(releases.unpack(sample, tmp_path / "untouched") / "import.db")
 
     write(move.source, "orders", numbered(20, 2, 40))

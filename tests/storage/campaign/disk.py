@@ -49,9 +49,10 @@ def write_back(cached, content, state, random, tears=False):
     random None: all of it. tears: the writing may instead stop at any byte of a dirty page."""
     cut = PENDING.unpack_from(state)[0] - 1
     dirty = [page * PAGE_BYTES for page, kind in enumerate(state[PENDING.size :]) if kind == DIRTY]
+    dirty = [first for first in dirty if first < len(cached)]
     share = random.choice((0, 0.5, 0.9, 1)) if random else 1
     if tears and dirty and share == 0.9:
-        cached, share = torn(cached, content, random.choice(dirty), random), 1
+        cached, share = torn(cached, content if cut < 0 else content[:cut], random.choice(dirty), random), 1
 
     end = min(len(cached), len(content), len(content) if cut < 0 else cut)
     if share == 1 or (share > 0 and random.random() < 0.7):

@@ -140,7 +140,8 @@ def stepping(server, preload, answer, disk=None):
         thread = threading.Thread(target=serve, daemon=True)
         thread.start()
         command = preload("storage/compaction/steps", DISK_STEPS=listener.getsockname()[1], **(disk.environment if disk else {}))
-        command[1] += ":" + preload(LIBRARY)[1].removeprefix("LD_PRELOAD=")
+        if disk:
+            command[1] += ":" + preload(LIBRARY)[1].removeprefix("LD_PRELOAD=")
         try:
             with server.start(command):
                 started.set()
