@@ -100,9 +100,9 @@ TEST(a_login_of_0_11_has_no_secret) {
 }
 
 TEST(the_answer_to_a_login_names_the_session) {
-    BOTH(login_res, IGGY_0_11, "00000000 8800000000000000 002c0000 0c 302e392e302d656467652e35");
+    BOTH(login_res, IGGY_0_11, "00000000 8800000000000000 002c0000 05 302e392e30");
     CHECK_EQ(msg.session, 136);
-    CHECK(str_equal(msg.server_version, STR("0.9.0-edge.5")));
+    CHECK(str_equal(msg.server_version, STR("0.9.0")));
 }
 
 TEST(an_offset_is_read_and_stored_by_consumer_and_partition) {

@@ -119,7 +119,7 @@ TEST(a_send_that_comes_again_is_stored_once) {
     close_ready(&p, &rig);
 }
 
-/* The SDKs of Iggy 0.9.0-edge.5 do not advance the number. */
+/* Protocol 0.11 does not require a client to advance the number. */
 TEST(with_0_11_each_send_is_stored_whatever_its_number) {
     struct rig rig;
     struct peer p;

@@ -295,14 +295,14 @@ TEST(a_polled_partition_moves_when_its_last_message_is_committed) {
         CHECK_EQ(synced(&h.new, "g"), 0);
         CHECK_EQ(polled(&h.old, poll_of(MOVED)), -1);
         CHECK_EQ(polled(&h.new, poll_of(MOVED)), -1);
-        CHECK_EQ(commit(&h.new, 1), IGGY_ERR_RESOURCE_NOT_FOUND);
+        CHECK_EQ(commit(&h.new, 1), IGGY_ERR_CONSUMER_GROUP_PARTITION_NOT_OWNED);
         CHECK_EQ(peer_call(&h.old, IGGY_CMD_get_group, &g, &shown), 0);
         CHECK(shown.members[0].partitions_count == 2 && shown.members[1].partitions_count == 0);
 
         CHECK_EQ(commit(&h.old, 1), 0);
         CHECK_EQ(synced(&h.new, "g"), 1);
         CHECK_EQ(polled(&h.new, poll_of(MOVED)), 0);
-        CHECK_EQ(commit(&h.old, 1), IGGY_ERR_RESOURCE_NOT_FOUND);
+        CHECK_EQ(commit(&h.old, 1), IGGY_ERR_CONSUMER_GROUP_PARTITION_NOT_OWNED);
         handover_stop(&h);
     }
 }
@@ -436,10 +436,11 @@ TEST(only_the_owner_changes_a_groups_offset_and_that_is_checked_first) {
                                                        .ack = IGGY_ACK_QUORUM};
     handover_start(&h, IGGY_0_11);
     CHECK_EQ(commit(&h.old, 99), IGGY_ERR_INVALID_OFFSET);
-    CHECK_EQ(commit(&h.new, 99), IGGY_ERR_RESOURCE_NOT_FOUND);
+    CHECK_EQ(commit(&h.new, 99), IGGY_ERR_CONSUMER_GROUP_PARTITION_NOT_OWNED);
 
     CHECK_EQ(commit(&h.old, 0), 0);
-    CHECK_EQ(peer_call(&h.new, IGGY_CMD_delete_consumer_offset, &in, NULL), IGGY_ERR_RESOURCE_NOT_FOUND);
+    CHECK_EQ(peer_call(&h.new, IGGY_CMD_delete_consumer_offset, &in, NULL),
+             IGGY_ERR_CONSUMER_GROUP_PARTITION_NOT_OWNED);
     CHECK_EQ(peer_call(&h.old, IGGY_CMD_delete_consumer_offset, &in, NULL), 0);
     CHECK_EQ(peer_call(&h.old, IGGY_CMD_delete_consumer_offset, &in, NULL),
              IGGY_ERR_CONSUMER_OFFSET_NOT_FOUND);

@@ -42,22 +42,26 @@ static uint32_t target_find(struct command *cmd, const struct iggy_consumer *con
     return code;
 }
 
-/* For changes, which have one error for everything that is missing, except for an external group. 0; 20, 41, 87, 5000, 5003. */
+/* As target_find; 6, 87; for a group 20 if its topic is missing, and 5009. */
 static uint32_t target_find_for_change(struct command *cmd, const struct iggy_store_consumer_offset_req *in,
                                        struct offset_target *t) {
     if (!in->partition.present)
-        return IGGY_ERR_RESOURCE_NOT_FOUND;
+        return IGGY_ERR_INVALID_IDENTIFIER;
     uint32_t code = target_find(cmd, &in->consumer, &in->stream, &in->topic, in->partition.id, t);
-    if (code == IGGY_ERR_STREAM_ID_NOT_FOUND || code == IGGY_ERR_TOPIC_ID_NOT_FOUND ||
-        code == IGGY_ERR_PARTITION_NOT_FOUND ||
-        (is_group_missing(code) && in->consumer.kind != IGGY_EXTERNAL_GROUP))
+    if (in->consumer.kind != IGGY_CONSUMER &&
+        (code == IGGY_ERR_STREAM_ID_NOT_FOUND || code == IGGY_ERR_TOPIC_ID_NOT_FOUND))
         return IGGY_ERR_RESOURCE_NOT_FOUND;
+    if (in->consumer.kind == IGGY_CONSUMER_GROUP && code == IGGY_ERR_PARTITION_NOT_FOUND) {
+        code = groups_find(cmd->server->groups, cmd->topic, &in->consumer.id, &t->number);
+        return code ? code : IGGY_ERR_CONSUMER_GROUP_PARTITION_NOT_OWNED;
+    }
+
     if (!code && cmd->version >= IGGY_0_12_0)
         code = partition_check(cmd, in->partition.id, cmd->header.partition_incarnation);
     if (!code && in->consumer.kind == IGGY_CONSUMER_GROUP &&
         groups_ownership(cmd->server->groups, cmd->topic, t->number, cmd->session->number,
                          in->partition.id) == OWNERSHIP_NONE)
-        return IGGY_ERR_RESOURCE_NOT_FOUND; /* only the partition's owner changes a group's offset (L-60) */
+        return IGGY_ERR_CONSUMER_GROUP_PARTITION_NOT_OWNED; /* L-60 */
     return code;
 }
 

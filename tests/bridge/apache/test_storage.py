@@ -270,7 +270,7 @@ def test_records_that_one_node_has_in_the_wrong_order_come_from_another(tmp_path
     values = [b"ordered %02d" % number for number in range(20)]
 
     def copies():
-        files = Path(tmp_path).glob("server/data-*/streams/**/*.log")
+        files = Path(tmp_path).glob(f"server/data-*/{SEGMENTS}")
         return [file for file in files if values[-1] in file.read_bytes()]
 
     with deployment("apache-cluster", tmp_path, TOPIC_DURABILITY="persisted") as bridge:

@@ -22,9 +22,6 @@ SANITIZED_ONLY = pytest.mark.release(builds=["asan", "tsan"])
 APACHE = pytest.param("apache", marks=pytest.mark.apache)
 FUTURE_RECORD = message(bytes([2]) + bytes(60))
 
-# Apache's 0.9.0-edge.5 refuses the options with which the SDK creates a topic.
-ON_OUR_LISTENER = pytest.mark.parametrize("gateways", ["any"], indirect=True)
-
 
 @pytest.fixture(params=["any", APACHE])
 def gateways(request):
@@ -107,7 +104,6 @@ def test_a_missing_permission_is_named(gateways, iggy):
     assert gateways.settle() == [1] * SLOTS
 
 
-@ON_OUR_LISTENER
 def test_a_running_gateway_waits_for_a_permission_that_was_withdrawn(gateways, iggy):
     rights = {"global": {"manage_streams": True}}
     iggy.create_user(name="limited", password=ROOT_PASSWORD, permissions=rights)
@@ -123,7 +119,6 @@ def test_a_running_gateway_waits_for_a_permission_that_was_withdrawn(gateways, i
     assert gateways.settle() == [1] * SLOTS
 
 
-@ON_OUR_LISTENER
 def test_a_topic_that_would_lose_groups_is_refused(gateways, iggy):
     iggy.create_stream(name=LOG["stream"])
     gateway = gateways.add(1)
@@ -133,7 +128,6 @@ def test_a_topic_that_would_lose_groups_is_refused(gateways, iggy):
         iggy.delete_topic(**LOG)
 
 
-@ON_OUR_LISTENER
 def test_a_record_of_an_unknown_version_is_left_alone(gateways, iggy):
     iggy.create_stream(name=LOG["stream"])
     iggy.create_topic(**LOG, partitions=SLOTS + 1)
@@ -159,7 +153,6 @@ def test_a_record_of_an_unknown_version_is_left_alone(gateways, iggy):
     assert records(iggy) == before
 
 
-@ON_OUR_LISTENER
 def test_a_foreign_message_in_the_log_is_skipped(gateways, iggy):
     gateway = gateways.add(1).start()
     gateways.settle()

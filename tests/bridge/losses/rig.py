@@ -107,7 +107,7 @@ class Rig:
     @contextlib.contextmanager
     def crash(self, gap_at=None, kept=KEPT):
         """During the block Iggy runs again, but the gateways do not reach it yet. gap_at: the partition shows
-        this end, and continues behind a gap. Otherwise it uses the lost offsets again, as Iggy 0.9.0-edge.5 does."""
+        this end, and continues behind a gap. Otherwise it uses the lost offsets again."""
         server, losses = self.bridge.server, self.bridge.losses
         with self.bridge.iggy_outage():
             assert server.stop() == 0

@@ -49,6 +49,7 @@ CODES = [
     (r"^Invalid offset", 4100),
     (r"^Consumer group with ID: \S+ .*was not found", 5000),
     (r"^Consumer group with name: .*already exists", 5004),
+    (r"^Consumer group member .*does not own partition", 5009),
     (r"^Consumer group member", 5006),
 ]
 KINDS = {"raw": "Raw", "string": "String", "bool": "Bool", "float32": "Float32", "float64": "Float64"}

@@ -1,4 +1,4 @@
-"""probe.py HOST:PORT [USER PASSWORD]   what iggy-server 0.9.0-edge.5 (protocol 0.11) answers, call by call, asked of any server
+"""probe.py HOST:PORT [USER PASSWORD]   what iggy-server 0.9.0 (protocol 0.11) answers, call by call, asked of any server
 
 Prints one line for each fact; the last says how many hold. exceptions.txt beside it lists the facts that our server answers otherwise,
 and what it answers: with them the exit status is 0.
@@ -173,7 +173,7 @@ class Probe:
             ("unknown option: status 4041", 4041, b"retention", (2, b"1")),
             ("bad option value: status 4042", 4042, b"segment_size", (12, struct.pack("<Q", 1000))),
             ("max size below segment: status 1019", 1019, b"max_topic_size", (12, struct.pack("<Q", 1 << 20))),
-            ("durability option: status 4041", 4041, b"durability", (2, b"persisted")),
+            ("enforce_fsync: status 4041", 4041, b"enforce_fsync", (2, b"true")),
         ):
             self.refused(text, "status", code, c.call, 132, one + name("x" + key.decode()) + tlv([((2, key), value)]))
         self.fact("topic with 0 partitions is legal", topic_header(c.call(132, ident(stream) + u32(0) + name("empty")))[0]["partitions"] == 0)
@@ -195,7 +195,7 @@ class Probe:
             keys.append(key)
             (length,) = struct.unpack_from("<I", body, at + 1)  # after the kind: the default value
             _, at = long_text(body, at + 5 + length)
-        self.fact("describe_options", at == len(body) and len(keys) == 8, sorted(keys))
+        self.fact("describe_options", at == len(body) and len(keys) == 9, sorted(keys))
 
     def send(self):
         c, stream, topic = self.c, self.stream, self.topic
@@ -280,8 +280,7 @@ class Probe:
         self.refused("poll unknown partition: status 3007", "status", 3007, c.poll, stream, topic, 9)
         self.refused("poll unknown topic: status 2010", "status", 2010, c.poll, stream, "nope", 0)
         self.refused("poll unknown stream: status 1009", "status", 1009, c.poll, "nope", topic, 0)
-        seen = self.seen(c.poll, stream, topic, 1, 1, 0, 1, who=consumer(7, 3))
-        self.fact("poll with consumer kind 3: empty reply, partition 0", seen == (0, 0, 0, []), seen)
+        self.refused("poll with consumer kind 3: status 3", "status", 3, c.poll, stream, topic, 1, 1, 0, 1, who=consumer(7, 3))
         self.fact("absent partition = 0", c.poll(stream, topic, None, 1, 0, 1)[0:3:2] == (0, 1))
 
     def offsets(self):
@@ -298,16 +297,12 @@ class Probe:
         self.fact("empty partition polls as current 0, 0 messages", c.poll(stream, "fresh", 0)[1:3] == (0, 0))
         c.store_offset(stream, topic, 0, 2, who=consumer("alice"))
         self.fact("named consumer = xxh32(name)", c.get_offset(stream, topic, 0, who=consumer(xxh32(b"alice")))[2] == 2)
-        self.refused("store unknown topic: status 20", "status", 20, c.store_offset, stream, "nope", 0, 0)
-        self.refused("store without partition: status 20", "status", 20, c.store_offset, stream, topic, None, 0)
+        self.refused("store unknown topic: status 2010", "status", 2010, c.store_offset, stream, "nope", 0, 0)
+        self.refused("store without partition: status 6", "status", 6, c.store_offset, stream, topic, None, 0)
         kind3 = consumer("g", 3)
-        self.refused("store with kind 3: status 20", "status", 20, c.store_offset, stream, topic, 0, 0, who=kind3)
-        for text, arguments, who in (
-            ("get with kind 3: empty", (stream, topic, 0), kind3),
-            ("get unknown topic: empty", (stream, "nope", 0), None),
-        ):
-            seen = self.seen(c.get_offset, *arguments, who=who)
-            self.fact(text, seen is None, seen)
+        self.refused("store with kind 3: status 3", "status", 3, c.store_offset, stream, topic, 0, 0, who=kind3)
+        self.refused("get with kind 3: status 3", "status", 3, c.get_offset, stream, topic, 0, who=kind3)
+        self.refused("get unknown topic: status 2010", "status", 2010, c.get_offset, stream, "nope", 0)
         self.refused("get unknown partition: status 3007", "status", 3007, c.get_offset, stream, topic, 9)
 
         def delete(who):
@@ -444,7 +439,7 @@ class Probe:
         self.fact("group poll", (partition, count) == (0, 1) and found[0]["offset"] == 0)
         self.fact("group store", c.store_offset(stream, topic, 0, 0, who=who) == b"")
         self.fact("group offset", c.get_offset(stream, topic, 0, who=who)[2] == 0)
-        self.refused("group store without partition: status 20", "status", 20, c.store_offset, stream, topic, None, 0, who=who)
+        self.refused("group store without partition: status 6", "status", 6, c.store_offset, stream, topic, None, 0, who=who)
         body = c.read(600, group)
         gid, _, members = struct.unpack_from("<III", body)
         _, at = short_text(body, 12)

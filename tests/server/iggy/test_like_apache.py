@@ -71,7 +71,7 @@ def test_a_new_member_gets_a_partition_when_the_old_one_has_committed_its_messag
     old.store_offset(**offset_of_group, offset=0)
     assert new.poll_group(**ORDERS, group="g", count=10, commit=True) == []
     assert new.group(**ORDERS, group="g")["members"] == [[], [0, 1]]
-    assert new.refusal("delete_offset", **offset_of_group) == 20
+    assert new.refusal("delete_offset", **offset_of_group) == 5009
 
     old.store_offset(**offset_of_group, offset=1)
     new.send(**ORDERS, to={"partition": 1}, messages=[message("third")])

@@ -42,7 +42,7 @@ WRITES = {
 READS = (1, 10, 11, 12, 13, 14, 15, 20, 21, 22, 31, 32, 41, 100, 102, 103, 104, 105, 106, 107, 108, 109, 120, 123, 200, 201, 300, 301, 600, 601, 606)
 
 
-def test_the_facts_of_the_august_server_hold_but_for_the_listed_exceptions(server):
+def test_the_facts_of_iggy_0_9_hold_but_for_the_listed_exceptions(server):
     wrong = judge(Probe(server.iggy_address, USER, PASSWORD).all())
     assert not wrong, "\n".join(wrong)
 
@@ -62,7 +62,6 @@ def attempt(server, connections, operation, body, code=0):
 
 @pytest.mark.parametrize("operation", sorted(WRITES))
 def test_no_undecodable_write_stops_the_server(server, operation):
-    """iggy-server 0.9.0-edge.5 ends for good on the body 09 09 for a delete."""
     connections, body = [], WRITES[operation]
     for bad in [b"\x09\x09", b"\xff" * 64, b"\0", b"", body + b"\0" * 7] + [body[:length] for length in range(len(body))]:
         attempt(server, connections, operation, bad)
