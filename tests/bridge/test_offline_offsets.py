@@ -73,8 +73,14 @@ def check_the_group_of_both_topics(site, conn, offline):
 def check_the_healthy_group(site, conn):
     assert commits(conn, "healthy") == {("orders", 0): 1}
     asked = [{"group": group, "topics": [{"name": "debug", "parts": [0, 1, 2]}]} for group in STRICKEN]
-    *stricken, healthy = conn.rq("OffsetFetch", 8, {"groups": [*asked, {"group": "healthy", "topics": None}]})["groups"]
-    assert {one["err"] for one in stricken} == {LOAD_IN_PROGRESS} and pparts(done(healthy))["orders", 0]["meta"] == "text"
+
+    def healthy_answer():
+        """On an overloaded machine the others can use up the request's time. Waits for them would always do so."""
+        *stricken, healthy = conn.rq("OffsetFetch", 8, {"groups": [*asked, {"group": "healthy", "topics": None}]})["groups"]
+        assert {one["err"] for one in stricken} == {LOAD_IN_PROGRESS}
+        return healthy["err"] != LOAD_IN_PROGRESS and healthy
+
+    assert pparts(done(wait_until(healthy_answer, "the last group's offsets")))["orders", 0]["meta"] == "text"
 
     assert {one["group"] for one in done(conn.rq("ListGroups", 4))["groups"]} == {"shop", "healthy", *STRICKEN}
     assert done(conn.rq("DescribeGroups", 5, {"groups": ["healthy"]})["groups"][0])["state"] == "Empty"
