@@ -9,6 +9,7 @@ from tests.bridge.kinds import APACHE
 from tests.support.asks import commit, commits, connect, try_commit, write
 from tests.support.faults import NOT_TAKEN, OUTCOME_UNKNOWN, REPLY, REQUEST, Faults, Link, _reply
 from tests.support.kwire import batch, fetch_all, mktopic, perr, produce
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.spread, pytest.mark.build("asan"), pytest.mark.protocol_0_12]
 
@@ -66,8 +67,13 @@ def test_late_records_do_not_follow_newer_ones(deploy, kind):
         write(conn, "orders", [b"1"])
 
         bridge.proxy.operation = SEND
-        while not bridge.proxy.held:  # the request can expire before its write leaves
+
+        def is_held():
+            """The request can expire before its write leaves."""
             assert perr(produce(conn, [("orders", 0, batch([(None, b"2")]))], timeout=500))["err"] != 0
+            return bridge.proxy.held
+
+        wait_until(is_held, "a write")
         write(conn, "orders", [b"3"])
 
         assert bridge.proxy.deliver() == REQUEST_TOO_OLD

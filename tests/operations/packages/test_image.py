@@ -428,8 +428,9 @@ def test_a_restore_into_a_new_volume_keeps_sasl(start):
     assert "0.0.0.0:9093" not in open_ports() and "SASL_PLAINTEXT" in kafka.execute("iggy-gateway-kafka --check-config")
 
 
-def test_a_script_that_would_restore_into_the_variables_directory_is_refused(start):
-    command = ["sh", "-ec", 'cd "${IGGY_KAFKA_DATA_DIR:?}"; touch lock']
+@pytest.mark.parametrize("directory", ["$IGGY_KAFKA_DATA_DIR", "${IGGY_KAFKA_DATA_DIR:?}"])
+def test_a_script_that_would_restore_into_the_variables_directory_is_refused(start, directory):
+    command = ["sh", "-ec", f'cd "{directory}"\nfind . -mindepth 1 -maxdepth 1 -exec rm -r {{}} +']
     assert "Use iggy-gateway-kafka restore" in start(environment=NODE, volumes=[VOLUME], command=command).ends(2)
 
 
