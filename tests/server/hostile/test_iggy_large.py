@@ -189,8 +189,8 @@ def test_partitions_over_their_limit_are_refused(iggy, version):
         assert client.ask("poll_messages", poll_body(partition, where=where)) == -3007
         about = consumer(7) + where + maybe_partition(partition)
         assert client.ask("get_consumer_offset", about) == -3007
-        assert client.ask("store_consumer_offset", about + struct.pack("<QB", 0, 1)) == -20
-        assert client.ask("delete_consumer_offset", about + b"\1") == -20
+        assert client.ask("store_consumer_offset", about + struct.pack("<QB", 0, 1)) == -3007
+        assert client.ask("delete_consumer_offset", about + b"\1") == -3007
         assert client.ask("delete_segments", where + struct.pack("<II", partition, 1)) == -3007
         if version == P12:
             assert client.ask("get_partition_route", where + struct.pack("<I", partition)) == -3007
