@@ -28,6 +28,12 @@
 #define IGGY_NO_PARTITION           UINT32_MAX /* in a poll's reply: not a member, or not the owner: sync again */
 #define IGGY_NEVER                  UINT64_MAX /* message_expiry and a token's expiry; as max_topic_size: unlimited */
 
+/*
+ * From protocol 0.12 on, a server refuses a write whose request number is at least this far below that of a
+ * stored write of the same session and partition (G-72, L-20).
+ */
+constexpr uint32_t IGGY_REQUEST_WINDOW = 128;
+
 #define IGGY_POLL_WAIT_US_MAX     600000000u /* PollMessagesDeferred and FetchMessages */
 #define IGGY_POLL_TIMEOUT_US_MAX  630000000u
 #define IGGY_POLL_BYTES_MIN       344u

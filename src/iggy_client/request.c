@@ -17,9 +17,6 @@
 #define BODY_BYTES_MAX         ((size_t)IGGY_FRAME_BYTES_MAX - IGGY_HEADER_BYTES)
 #define POLL_MS_MAX            100 /* between two questions whether a connection may be begun */
 
-/* Iggy refuses a write whose number is this far below that of a stored one of its session and partition. */
-#define NUMBERS_WINDOW 128
-
 /* A probe deletes the offset of this consumer, which never has one. */
 #define PROBE_CONSUMER "iggy-gateway-kafka-probe"
 
@@ -104,7 +101,7 @@ static void request_end(struct iggy_request *r, enum status st) {
 
     /* A proxy may still hold this write. It must not take effect after the next one (G-72). */
     if (r->routing.writes && r->may_have_landed && (st || r->code != 0) && r->version >= IGGY_0_12_0)
-        r->client->numbers.last_request += NUMBERS_WINDOW;
+        r->client->numbers.last_request += IGGY_REQUEST_WINDOW;
 
     timer_clear(loop_timers(r->op.loop), &r->timer);
     list_remove(&r->waiting_link);

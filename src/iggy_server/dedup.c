@@ -107,7 +107,7 @@ static bool sends_grow(struct dedup *d) {
 static bool send_is_overtaken(const struct dedup *d, uint64_t number, uint64_t incarnation) {
     for (uint32_t i = 0; incarnation != 0 && number < d->sends_highest && i < d->sends_count; i++) {
         const struct dedup_send *s = send_at(d, i);
-        if (s->incarnation == incarnation && s->number > number && s->number - number >= DEDUP_WINDOW)
+        if (s->incarnation == incarnation && s->number > number && s->number - number >= IGGY_REQUEST_WINDOW)
             return true;
     }
     return false;

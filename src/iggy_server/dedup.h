@@ -14,8 +14,7 @@
 #define DEDUP_CHANGES            5                   /* finished metadata changes whose responses are kept */
 #define DEDUP_CHANGES_ROOM       (DEDUP_CHANGES + 4) /* and running ones, also on earlier connections */
 #define DEDUP_SENDS              128                 /* finished sends and offset commits that are kept */
-#define DEDUP_WINDOW             128 /* numbers; a write this far below a newer one is too old */
-#define DEDUP_SENDS_ROOM         512 /* and running ones */
+#define DEDUP_SENDS_ROOM         512                 /* and running ones */
 #define DEDUP_RESPONSE_BYTES_MAX ((int64_t)64 << 20) /* kept responses of all sessions together */
 
 struct dedup_change {

@@ -492,8 +492,8 @@ TEST(a_write_far_below_a_stored_one_of_its_partition_is_too_old) {
     struct dedup d;
     struct dedup_answer answer;
     dedup_init(&d, &bytes);
-    CHECK_EQ(dedup_begin(&d, IGGY_PLANE_PARTITION, 10 + DEDUP_WINDOW, 7, &answer), DEDUP_NEW);
-    dedup_end(&d, IGGY_PLANE_PARTITION, 10 + DEDUP_WINDOW, true, NULL, NULL);
+    CHECK_EQ(dedup_begin(&d, IGGY_PLANE_PARTITION, 10 + IGGY_REQUEST_WINDOW, 7, &answer), DEDUP_NEW);
+    dedup_end(&d, IGGY_PLANE_PARTITION, 10 + IGGY_REQUEST_WINDOW, true, NULL, NULL);
 
     CHECK_EQ(dedup_begin(&d, IGGY_PLANE_PARTITION, 10, 7, &answer), DEDUP_REFUSED);
     CHECK_EQ(answer.code, IGGY_ERR_REQUEST_TOO_OLD);
