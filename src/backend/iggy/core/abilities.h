@@ -53,6 +53,11 @@ static inline bool protocol_restores_persisted_end(uint32_t version) {
     return version >= IGGY_0_12_0;
 }
 
+/* The server writes to each partition after the end of a session, so the gateway keeps its sessions (G-3). */
+static inline bool protocol_writes_at_session_end(uint32_t version) {
+    return version >= IGGY_0_12_0;
+}
+
 /* The primary of a partition answers its polls. Otherwise a replica may answer, which can lag. */
 static inline bool protocol_polls_at_primary(uint32_t version) {
     return version >= IGGY_0_12_0;

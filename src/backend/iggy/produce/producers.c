@@ -64,9 +64,8 @@ static bool producer_is_unused(const struct producer *p, int64_t since_ms) {
     return list_empty(&p->calls) && p->lanes_count == 0 && p->used_ms <= since_ms;
 }
 
-/* With protocol 0.12, Iggy writes to each partition after the end of a session (G-3). */
 static bool producers_keep_sessions(const struct producers *ps) {
-    return ps->loop->bridge->version >= IGGY_0_12_0;
+    return protocol_writes_at_session_end(ps->loop->bridge->version);
 }
 
 static void sweep_on_time(struct timer *t);
