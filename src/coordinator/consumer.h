@@ -5,7 +5,6 @@
 #include "coordinator/group.h"
 #include "coordinator/subscription.h"
 
-#define EPOCH_LEAVE        (-1)
 #define EPOCH_LEAVE_STATIC (-2) /* also the epoch of an absent static member */
 
 static inline uint64_t part_key(int32_t topic_index, int32_t part) {

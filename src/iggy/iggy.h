@@ -9,7 +9,6 @@
 
 #include "base/base.h"
 
-#define IGGY_PORT                   8090
 #define IGGY_HEADER_BYTES           256
 #define IGGY_FRAME_BYTES_MAX        67108864 /* what a server accepts, header included; its replies may be longer */
 #define IGGY_PAYLOAD_BYTES_MAX      64000000

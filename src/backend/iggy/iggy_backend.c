@@ -287,10 +287,6 @@ const char *iggy_backend_cluster_id(const struct backend *b) {
     return container_of(b, struct bridge, base)->settings.cluster_id;
 }
 
-uint32_t iggy_backend_version(const struct backend *b) {
-    return container_of(b, struct bridge, base)->version;
-}
-
 void iggy_backend_load_settings(struct backend *b) {
     settings_log_load(bridge_of(b)->settings_log);
 }

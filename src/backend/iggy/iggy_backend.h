@@ -22,7 +22,6 @@ MUST_USE enum status iggy_backend_new(const struct iggy_backend_settings *settin
 const struct iggy_backend_settings *iggy_backend_chosen(const struct backend *b);
 
 const char *iggy_backend_cluster_id(const struct backend *b); /* valid as long as the backend */
-uint32_t iggy_backend_version(const struct backend *b);       /* enum iggy_version, at the start */
 
 /*
  * Read the stored settings of topics. Call it once, while the loops run and before clients can connect.

@@ -14,7 +14,7 @@ TEST(the_start_creates_the_default_stream_and_reads_the_version) {
     rig_prepare(&rig, (struct rig_options){.version = IGGY_0_12_2});
     rig_connect(&rig);
     CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_create_stream), 1);
-    CHECK_EQ(iggy_backend_version(rig.backend), IGGY_0_12_2);
+    CHECK_EQ(bridge_of(rig.backend)->version, IGGY_0_12_2);
     fake_expect_conns(&rig.server, 0); /* the connection of the start is gone */
     rig_start_loops(&rig);             /* from now on the watcher keeps one open */
     rig_close(&rig);
@@ -22,7 +22,7 @@ TEST(the_start_creates_the_default_stream_and_reads_the_version) {
 
 TEST(the_start_accepts_a_0_11_server) {
     rig_open(&rig, (struct rig_options){.version = IGGY_0_11});
-    CHECK_EQ(iggy_backend_version(rig.backend), IGGY_0_11);
+    CHECK_EQ(bridge_of(rig.backend)->version, IGGY_0_11);
     rig_close(&rig);
 }
 
