@@ -460,8 +460,8 @@ static void connection_on_closed(struct conn *conn) {
     loop_post(&k->gone); /* the connector is still in use */
 }
 
-static void connection_on_hangup(struct conn *conn) {
-    (void)conn; /* unread frames are read first */
+static void connection_on_hangup(struct conn *) {
+    /* Unread frames are read first. */
 }
 
 static void connection_on_reading_end(struct conn *conn) {

@@ -59,8 +59,8 @@ static void loop_run_ready(struct loop *loop) {
     } while (left > 0 && !(list_empty(&loop->ready) && list_empty(&loop->at_end)));
 }
 
-static void loop_on_again(uv_idle_t *handle) {
-    (void)handle; /* uv_idle_t only needs to be active */
+static void loop_on_again(uv_idle_t *) {
+    /* uv_idle_t only needs to be active. */
 }
 
 static void loop_run_all(struct loop *loop) {

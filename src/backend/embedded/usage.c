@@ -186,8 +186,8 @@ void embedded_usage(struct backend *b, struct backend_usage *u) {
     job_start(WORK_ADMIN, b, u, usage_run);
 }
 
-void embedded_write_metrics(const struct backend *backend, const struct access_user *user, FILE *to) {
-    (void)user; /* no label has the name of a topic */
+/* All users get the same metrics, because no label has the name of a topic. */
+void embedded_write_metrics(const struct backend *backend, const struct access_user *, FILE *to) {
     const struct embedded *b = container_of(backend, const struct embedded, base);
     struct histogram_sum syncs = {0};
     histogram_sum_add(&syncs, &b->syncs);

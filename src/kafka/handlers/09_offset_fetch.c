@@ -217,8 +217,8 @@ static void offset_fetch_on_checked(struct op *op) {
     offset_fetch_next(container_of(op, struct offset_fetch, job.op));
 }
 
-static void check_done(struct group_call *call) {
-    (void)call; /* a check never waits: all are done when checks_begin ends */
+static void check_done(struct group_call *) {
+    /* A check never waits: all are done when checks_begin ends. */
 }
 
 static void checks_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {

@@ -15,8 +15,8 @@ struct leaving {
     struct leave_group_res out;
 };
 
-static void leave_done(struct group_call *call) {
-    (void)call; /* a leave never waits: all are done when leave_begin ends */
+static void leave_done(struct group_call *) {
+    /* A leave never waits: all are done when leave_begin ends. */
 }
 
 static void leave_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {

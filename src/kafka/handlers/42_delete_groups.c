@@ -20,8 +20,8 @@ struct deleting_groups {
 
 static void delete_on_deleted(struct op *op);
 
-static void delete_done(struct group_call *call) {
-    (void)call; /* a deletion never waits: all are done when delete_begin ends */
+static void delete_done(struct group_call *) {
+    /* A deletion never waits: all are done when delete_begin ends. */
 }
 
 static void delete_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
