@@ -1,9 +1,9 @@
 /*
  * watch_main, after each pause: watch_check_password -> [accepted: stream_check -> permissions_check]
  *
- * Iggy 0.9, if built with glibc, keeps about 7 MB for each login on a new connection. A login that is repeated
- * on an open session checks the password too, but adds nothing to Iggy's memory or to its state log. With
- * protocol 0.12, each check has a new connection, and its session is kept (iggy_client/kept_sessions.h).
+ * With protocol 0.11, each new session adds to Iggy's state log. So a check repeats the login on its open
+ * session, which verifies the password and adds nothing. With protocol 0.12, each check has a new connection,
+ * and its session is kept (iggy_client/kept_sessions.h).
  */
 #include "access/own_user_watch.h"
 
