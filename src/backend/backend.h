@@ -407,7 +407,8 @@ struct backend_commit {
 };
 
 /*
- * Read committed offsets. ST_OK with offset -1: there is none, or no topic has this name (D12-12). With another status it is unknown (D12-13).
+ * Read committed offsets. ST_OK with offset -1: the group has no committed offset for the partition, or no
+ * topic has this name (D12-12). With another status the offset is unknown (D12-13).
  * All parts of a call have names, or all have ids. The results of `all` have both.
  */
 struct backend_committed_part {

@@ -9,12 +9,12 @@
 #include "net/loop.h"
 
 #define CHECK_MS   50   /* between two verdicts after the deadline */
-#define WITNESS_MS 1000 /* for a question about the route */
+#define WITNESS_MS 1000 /* the timeout of a GetPartitionRoute request */
 
-/* A request without a caller: the place of an abandoned write, or a question about a route. */
+/* A request without a caller: the place of an abandoned write, or a GetPartitionRoute to another node. */
 struct own_request {
     struct iggy_request request;
-    struct iggy_cluster *cluster; /* of a question, whose client may be gone when it ends */
+    struct iggy_cluster *cluster; /* only for GetPartitionRoute, whose client may be freed before it ends */
     struct iggy_get_partition_route_req target;
     char names[]; /* of the target */
 };

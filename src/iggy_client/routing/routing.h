@@ -151,7 +151,12 @@ struct routing {
     uint64_t losses; /* connections that were lost or have failed; each may be a restart of its node */
     uint64_t commit; /* the highest operation on metadata that a login or a change has shown */
     uint64_t group_deletion; /* the operation of the last one in a cluster; 0: none */
-    uint32_t history; /* how often that has gone back. Sessions of an earlier history have ended (G-71) */
+
+    /*
+     * How often a login has shown that Iggy was restored or has a new data directory. Sessions that began
+     * under a lower count have ended (G-71).
+     */
+    uint32_t history;
 
     struct route leader;
     struct cache routes; /* of struct route */
@@ -181,8 +186,8 @@ struct routing_attempt {
     uint64_t number;  /* out */
     uint32_t epoch;   /* out */
     int64_t began_ms; /* out */
-    uint64_t commit;  /* out: that of the routing */
-    uint32_t history; /* out: the same */
+    uint64_t commit;  /* out: routing.commit when the attempt began */
+    uint32_t history; /* out: routing.history when the attempt began */
 };
 
 enum routing_result {
@@ -203,8 +208,9 @@ void routing_on_attempt(struct routing *r, const struct routing_attempt *a, enum
 void routing_on_disconnect(struct routing *r, int32_t node);
 
 /*
- * The attempt has made a new session with protocol 0.12, as this operation on metadata. True: the server has
- * lost operations, so all routes are gone and `history` is a new one.
+ * The attempt has made a new session with protocol 0.12, and `commit` is the number of that operation on
+ * metadata. True: the server has lost operations, so this function has deleted all cached routes and
+ * incremented routing.history.
  */
 MUST_USE bool routing_on_login(struct routing *r, const struct routing_attempt *a, uint64_t commit);
 
@@ -282,7 +288,7 @@ struct routing_call {
     uint32_t witnesses, refusers; /* replicas that have answered ROUTING_CONFIRM with a route, and without */
     int64_t witness_until_ms;     /* then the present ROUTING_CONFIRM counts as lost; 0: never */
     uint64_t losses;              /* those of the routing at its last step */
-    uint32_t history;             /* that of the routing at its beginning */
+    uint32_t history;             /* routing.history when the call began */
     bool in_doubt; /* a try may have been executed. Repeat it only with its number, in its session */
     bool asks_nodes;
     uint64_t attempts; /* at its beginning */

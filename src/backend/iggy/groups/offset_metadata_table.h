@@ -29,7 +29,7 @@ struct offset_metadata_table {
 MUST_USE enum status offset_metadata_set(struct offset_metadata_table *t, struct str group,
                                          const struct offset_metadata *m);
 
-/* The results are valid until the table changes. nullptr: there is none. */
+/* The results are valid until the table changes. nullptr: the group, or the partition, has no metadata. */
 const struct offset_metadata_group *offset_metadata_of_group(const struct offset_metadata_table *t,
                                                              struct str group);
 const struct offset_metadata *offset_metadata_find(const struct offset_metadata_table *t, struct str group,

@@ -244,7 +244,7 @@ TEST(a_full_table_refuses_only_more_metadata) {
     commit("g", 7, "same");
     commit("plain", 1, "");
 
-    /* A group whose topic is gone is listed, so that an operator can delete it. */
+    /* The list keeps a group after the deletion of its topic, so that an operator can delete the group. */
     fake_remove_topic(&rig.server, "orders");
     fake_add_topic(&rig.server, "kafka", "orders", 1);
     struct turn turn = {.groups = {.to_delete = STR_NULL}};
