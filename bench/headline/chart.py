@@ -10,7 +10,8 @@ from .report import amount
 from .rows import ONE_RECORD, PERF_WRITE, SERVICES
 
 # Kafka, the embedded log and the Iggy backend, in the order of the bars.
-DEFAULTS = ("kafka", "log", "bridge")
+DEFAULTS = ("kafka", "log", "bridge-sync")
+IDLE = ("kafka", "log", "bridge")
 UNSYNCED = ("kafka", "log-nosync", "bridge")
 SYNCED = ("kafka-sync", "log", "bridge-sync")
 
@@ -24,8 +25,8 @@ class Line:
 
 
 LINES = (
-    Line("time to start", START.title),
-    Line("idle memory", START.title, is_memory=True),
+    Line("time to start", START.title, IDLE),
+    Line("idle memory", START.title, IDLE, is_memory=True),
     Line("delay with 500 small services, p99", SERVICES.title),
     Line("delay of a single record", ONE_RECORD.title),
     Line("throughput, all wait for the disk", PERF_WRITE.title, SYNCED),

@@ -147,7 +147,7 @@ PROXIED_READ = Row("behind a proxy, 80 ms away", "read", ALL, (at_least(0.9),),
                    partitions=12, round_trip_ms=80, is_proxied=True)
 ZSTD = Row("fetch of a zstd topic", "compressed", ALL, (at_least(1 / 1.2, server="bridge"),), "bytes/record", codec="zstd")
 
-SERVICES = services("services at 500 records/s", WITH_NOSYNC, at_least(1.6), efficiency(2.3, "log"),
+SERVICES = services("services at 500 records/s", (*WITH_NOSYNC, "bridge-sync"), at_least(1.6), efficiency(2.3, "log"),
                     at_least(1, server="bridge"), efficiency(1.4, "bridge"),
                     Goal("bridge", Cap(REQUESTS, 1.5, "requests to Iggy for a record")))
 FAR_SERVICES = services("services, 20 ms away", ("kafka", *BRIDGES), Goal("bridge", Cap(P50, 30, "ms as the median")),
@@ -174,7 +174,7 @@ PERF_TESTS = (
     small_producer("a backlog reader", PERF_READ),
     small_producer("a zstd producer", PERF_ZSTD),
 )
-ONE_RECORD = Row("one record at a time", "one_record", WRITERS, unit="ms", partitions=1)
+ONE_RECORD = Row("one record at a time", "one_record", (*WRITERS, "bridge-sync"), unit="ms", partitions=1)
 FEWER_PARTITIONS = spread(400)
 
 ROWS = tuple(map(without_loss, (
