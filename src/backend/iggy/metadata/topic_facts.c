@@ -97,6 +97,7 @@ void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream,
 
     out->expiry_is_set &= out->message_expiry_us != 0;
     out->size_is_set &= out->max_topic_size != 0;
+    out->keeps_options = !protocol_has_update_resource(version);
     if (!protocol_has_retention_options(version)) {
         out->message_expiry_us = t->message_expiry_us;
         out->max_topic_size = t->max_topic_size;
@@ -229,7 +230,7 @@ static uint64_t topic_size(int64_t retention_bytes, uint32_t partitions_count) {
 
 bool topic_expiry_follows(const struct topic_facts *f, const struct topic_rules *rules) {
     if (rules->deletes && rules->retention_ms == RETENTION_OF_IGGY)
-        return !f->expiry_is_set;
+        return !f->expiry_is_set || (f->keeps_options && f->message_expiry_us == IGGY_NEVER);
     return f->message_expiry_us == expiry_us(rules->deletes ? rules->retention_ms : -1);
 }
 

@@ -17,6 +17,7 @@ struct topic_facts {
     uint64_t message_expiry_us, max_topic_size;      /* IGGY_NEVER: unlimited; 0: the server's default */
     uint64_t segment_size;                           /* 0: unknown */
     bool expiry_is_set, size_is_set, segment_is_set; /* by a client */
+    bool keeps_options;                              /* Iggy 0.9 cannot remove an option that was set */
     bool is_internal;                                /* OFFSETS_TOPIC */
     bool persisted;               /* messages are on stable storage before they are acknowledged */
     bool persists_offsets;        /* the same for the offsets that Iggy stores for groups */
@@ -143,8 +144,8 @@ void topic_update_write(const struct topic_facts *f, uint32_t version, const str
                         struct topic_update *out);
 
 /*
- * Before 0.12, the value 0 only marks an option as not set, and the old limit stays in effect. So an update
- * first lifts the limit. True: the update now has the zeros; send it again.
+ * Before 0.12, the value 0 means the server's default. Our listener applies it, but Iggy 0.9 ignores it. So an
+ * update first lifts the limit. True: the update now has the zeros; send it again.
  */
 MUST_USE bool topic_update_continue(struct topic_update *update, uint32_t version);
 

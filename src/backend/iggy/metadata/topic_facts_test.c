@@ -21,3 +21,14 @@ TEST(an_expiry_below_a_millisecond_is_a_retention_of_0) {
     }
     arena_release(&arena);
 }
+
+TEST(an_expiry_that_iggy_0_9_could_only_lift_counts_as_removed) {
+    const struct topic_rules removed = {.deletes = true, .retention_ms = RETENTION_OF_IGGY};
+    struct topic_facts facts = {.message_expiry_us = IGGY_NEVER, .expiry_is_set = true};
+    CHECK(!topic_expiry_follows(&facts, &removed));
+
+    facts.keeps_options = true;
+    CHECK(topic_expiry_follows(&facts, &removed));
+    facts.message_expiry_us = 1000;
+    CHECK(!topic_expiry_follows(&facts, &removed));
+}
