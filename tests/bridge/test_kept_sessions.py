@@ -18,7 +18,7 @@ from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 from tests.support.wire import BIND, LOGOUT, ident, name
 
-pytestmark = pytest.mark.build("asan")
+pytestmark = [pytest.mark.build("asan"), pytest.mark.protocol_0_12]
 
 KINDS = ["node", APACHE[0]]
 REFUSED, DENIED = 58, 29  # Kafka's errors

@@ -92,6 +92,7 @@ def test_commits_rewinds_and_deletions_pass_in_both_directions(switch):
 
 
 @pytest.mark.parametrize("switch", ["cluster", APACHE], indirect=True)
+@pytest.mark.protocol_0_12
 def test_metadata_are_imported_and_do_not_outlive_their_commit(switch):  # D12-43
     def committed(conn):
         found = perr(conn.rq("OffsetFetch", 7, {"group": "g", "topics": None}))

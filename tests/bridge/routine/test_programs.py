@@ -10,7 +10,7 @@ from tests.clients.streams.words import Words
 from tests.support.asks import LATEST
 from tests.support.deployment import deployment
 from tests.support.java import Java
-from tests.support.kwire import list_offset
+from tests.support.kwire import fetch_all, list_offset
 
 pytestmark = [pytest.mark.apache, pytest.mark.slow]
 
@@ -39,8 +39,9 @@ def test_both_keep_their_state_over_a_kill_of_iggy_and_a_restart_of_the_gateway(
             worker.create(connector)
 
         def source_is_done():
+            """Counts records, because Iggy 0.9 skips offsets after a kill."""
             with gateways.connect(1) as conn:
-                return list_offset(conn, pipe.topic, 0, LATEST)["off"] == pipe.count
+                return list_offset(conn, pipe.topic, 0, LATEST)["off"] > 0 and len(fetch_all(conn, pipe.topic)) == pipe.count
 
         def work(seconds=300):
             pipe.write(100)

@@ -10,6 +10,8 @@ from tests.support.permissions import PASSWORD, Root
 from tests.support.server import ROOT_USER
 from tests.support.wire import Refusal, Session
 
+pytestmark = pytest.mark.protocol_0_12
+
 INVALID_CREDENTIALS, SESSION_ERROR = 9, 12  # reasons of an eviction
 
 
