@@ -21,11 +21,10 @@ from tests.support.apache import Apache
 from tests.support.deployment import deployment
 from tests.support.faults import BY_CODE, EVICTION, HEADER, REGISTER, REPLY, REQUEST
 from tests.support.relay import Link
-from tests.support.sdk import PASSWORD, SDKS, USER, Client, Refused, message
+from tests.support.sdk import PASSWORD, SDKS, USER, Client, message
 
 FRAMES, BATCHES = GOLDEN / "iggy.jsonl.gz", GOLDEN / "iggy_batches.jsonl.gz"
 COMMANDS = re.findall(r"^COMMAND\((\w+), *(\d+), *(\w+),", (ROOT / "src/iggy/commands.def").read_text(), re.M)
-CREATE_TOPIC = 132  # the operation
 
 # Positions in the header of a frame and of a batch, and sizes in src/iggy/commands.
 KIND_AT, REQUEST_NUMBER_AT, OPERATION_AT, CODE_AT, REPLY_NUMBER_AT = 60, 168, 176, 196, 200
@@ -76,15 +75,9 @@ class Tap(Link):
             yield frame
 
 
-def create_topic(client: Client, server: str) -> None:
+def create_topic(client: Client) -> None:
     client.create_stream(name=STREAM["stream"])
-    try:
-        client.create_topic(**TOPIC, partitions=3)
-    except Refused:  # Iggy 0.9.0-edge.5 refuses the options that the SDK 0.9.0 sends
-        with contextlib.closing(wire.Connection(server)) as plain:
-            plain.login(USER, PASSWORD)
-            plain.call(CREATE_TOPIC, wire.ident(STREAM["stream"]) + struct.pack("<I", 3) + wire.name(TOPIC["topic"]))
-
+    client.create_topic(**TOPIC, partitions=3)
     client.stream(**STREAM)
     client.topic(**TOPIC)
     client.update_topic(**TOPIC, expiry_us=3_600_000_000)
@@ -136,14 +129,14 @@ def administer(client: Client) -> None:
     client.delete_stream(**STREAM)
 
 
-def run_session(sdk: str, server: str, tap: Tap) -> None:
+def run_session(sdk: str, tap: Tap) -> None:
     with contextlib.closing(Client(sdk, tap.addresses[0])) as client:
         client.refusal("login", user=USER, password="not-the-password")
 
     with contextlib.closing(Client(sdk, tap.addresses[0])) as client:
         client.login(user=USER, password=PASSWORD)
         client.ping()
-        create_topic(client, server)
+        create_topic(client)
         send_and_poll(client)
         if "fetch" in client.can:
             fetch_and_reconnect(client, tap)
@@ -153,7 +146,7 @@ def run_session(sdk: str, server: str, tap: Tap) -> None:
 
 def record(sdk: str, server: str, name: str) -> list[Row]:
     with contextlib.closing(Tap(server)) as tap:
-        run_session(sdk, server, tap)
+        run_session(sdk, tap)
 
     connections = list(dict.fromkeys(connection for connection, _ in tap.frames))
     login = next(one for _, one in tap.frames if one[KIND_AT] == REQUEST and one[OPERATION_AT] == REGISTER)

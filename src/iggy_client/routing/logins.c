@@ -10,8 +10,6 @@
 #define LOGIN_PAUSE_MS_FIRST   500
 #define LOGIN_PAUSE_MS_MAX     2000
 #define PROBE_MS               2000 /* then a login without a response no longer holds back the next */
-#define SETTLE_MS              1500
-#define URGENT_LEAD_MS         300 /* after an election, for the urgent logins of all gateways */
 #define SPARE_PAUSE_TIMES      9 /* the duration of the last login, so spare ones take a tenth of Iggy's time */
 #define SPARE_PAUSE_MS_MAX     5000
 
@@ -23,25 +21,8 @@
 #define UNANSWERED_PAUSE_MS_FIRST 1000
 #define UNANSWERED_PAUSE_MS_MAX   8000
 
-/*
- * A new leader of Iggy 0.9 takes a login before its followers are ready. They drop it, and the metadata never
- * change again. So logins wait for the end of an election, except those at the old leader.
- */
-static bool login_meets_election(const struct routing *r, int32_t node, bool is_urgent, int64_t now_ms) {
-    if (r->version >= IGGY_0_12_0 || !r->is_watched)
-        return false;
-
-    for (int32_t i = 0; i < r->nodes_count; i++) {
-        int32_t leader = votes_lost_leader(r, i, now_ms);
-        if (leader != ROUTING_NO_NODE && leader != node)
-            return true;
-    }
-    return r->elected_ms > 0 && now_ms < r->elected_ms + SETTLE_MS + (is_urgent ? 0 : URGENT_LEAD_MS);
-}
-
-bool routing_is_closed(const struct routing *r, int32_t node, int64_t now_ms) {
-    return r->nodes[node].pause.count > 0 || r->login_pause.count > 0 ||
-           login_meets_election(r, node, true, now_ms);
+bool routing_is_closed(const struct routing *r, int32_t node) {
+    return r->nodes[node].pause.count > 0 || r->login_pause.count > 0;
 }
 
 /* The entry for another login of this rank. NULL: it must wait. */
@@ -93,10 +74,6 @@ bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t n
     if (probes &&
         ((now_ms < r->probe_until_ms && a->rank != LOGIN_URGENT) || now_ms < r->login_pause.until_ms))
         return false;
-    if (a->logs_in && login_meets_election(r, a->node, a->rank == LOGIN_URGENT, now_ms)) {
-        r->logins_work = false;
-        return false;
-    }
 
     struct routing_login *login = a->logs_in ? login_room(r, a->rank, now_ms) : NULL;
     if (a->logs_in && (!login || !node_has_room(n, a->rank, now_ms)))

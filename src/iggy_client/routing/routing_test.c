@@ -181,19 +181,6 @@ TEST(one_node_does_not_outvote_the_others_about_the_leader) {
     CHECK_EQ(r.leader.primary, 1);
 }
 
-/* G-14 */
-TEST(with_0_11_a_login_waits_for_the_end_of_an_election) {
-    struct routing_attempt login = {.node = 1, .logs_in = true};
-    start(IGGY_0_11);
-    routing_on_silence(&r, 0, now);
-
-    for (int seconds = 0; seconds < 7; seconds++, now += 1000) {
-        list_nodes(1, seconds < 5 ? 0 : 1);
-        CHECK(!routing_may_connect(&r, &login, now));
-    }
-    CHECK(routing_may_connect(&r, &login, now));
-}
-
 /* Begins logins until one must wait. Returns their number. */
 static int logins_begin(enum login_rank rank, struct routing_attempt *last_out) {
     int count = 0;
@@ -233,17 +220,6 @@ TEST(a_node_gets_one_login_at_a_time_while_they_are_slow) {
 
     routing_on_attempt(&r, &last, ROUTING_CONNECTED, now);
     CHECK_EQ(logins_begin(LOGIN_USUAL, &last), 3);
-}
-
-TEST(after_an_election_an_urgent_login_comes_first) {
-    struct routing_attempt last;
-    start(IGGY_0_11);
-    list_nodes(1, 0);
-    list_nodes(1, 1);
-
-    now += 1500;
-    CHECK_EQ(logins_begin(LOGIN_USUAL, &last), 0);
-    CHECK(logins_begin(LOGIN_URGENT, &last) > 0);
 }
 
 TEST(spare_logins_take_a_tenth_of_the_time) {

@@ -14,7 +14,6 @@ from tests.support.fetchers import checked_fetches
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
 from tests.support.wait import wait_until
 
-BLOCKED = "dropping out-of-order prepare (gap)"
 SETTINGS = {
     "IGGY_USERNAME": ROOT_USER,
     "IGGY_PASSWORD": ROOT_PASSWORD,
@@ -61,10 +60,7 @@ class Scenario:
 
     def _state(self):
         primaries = [nodes.primaries(self.iggy, TOPIC, partition) for partition in PARTITIONS]
-        state = f"{ready(self.gateway.http_address)}, leaders {nodes.leaders(self.iggy)}, primaries {primaries}"
-        if blocked := [node for node in self.iggy.nodes if BLOCKED in self.iggy.log(node)]:
-            state += f"; nodes {blocked} log {BLOCKED!r} (README.md)"
-        return state
+        return f"{ready(self.gateway.http_address)}, leaders {nodes.leaders(self.iggy)}, primaries {primaries}"
 
     def serves_a_new_producer(self):
         producer, errors = Producer(self.client | {"enable.idempotence": True}), []

@@ -17,8 +17,6 @@ ELECTION_IS_OVER = re.compile(r'plane="metadata".* view=[1-9].* status="normal"'
 
 
 def wait_for_election(iggy, *voters):
-    """Reads the logs, because a login during an election can block Iggy (README.md)."""
-
     def is_over(node):
         return ELECTION_IS_OVER.search(re.sub(r"\x1b\[[0-9;]*m", "", iggy.log(node)))
 

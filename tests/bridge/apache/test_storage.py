@@ -4,7 +4,6 @@ begins at offset 0 after a purge, deletes only whole segments, and shares a size
 import contextlib
 import struct
 import time
-from pathlib import Path
 
 import pytest
 from confluent_kafka import Consumer
@@ -258,37 +257,6 @@ def test_clients_can_neither_write_nor_delete_the_topic_of_commits(bridge):
     assert bridge.gateway.stop() == 0
     bridge.gateway.start()
     assert commits(connect(bridge), group) == {("read", 0): 0}
-
-
-# ---- a copy in the wrong order ----
-
-
-@pytest.mark.protocol_0_11
-@pytest.mark.three_nodes
-def test_records_that_one_node_has_in_the_wrong_order_come_from_another(tmp_path):
-    """A node that catches up can leave such a file. Here each node has two other batches swapped."""
-    values = [b"ordered %02d" % number for number in range(20)]
-
-    def copies():
-        files = Path(tmp_path).glob(f"server/data-*/{SEGMENTS}")
-        return [file for file in files if values[-1] in file.read_bytes()]
-
-    with deployment("apache-cluster", tmp_path, TOPIC_DURABILITY="persisted") as bridge:
-        conn = connect(bridge)
-        assert mktopic(conn, "t", 1) == 0
-        for value in values:
-            write(conn, "t", [value])
-        wait_until(lambda: len(copies()) == 3, "three copies", SECONDS)
-
-        for number, file in enumerate(copies()):
-            size = file.stat().st_size // len(values)
-            with file.open("r+b") as log:
-                start = log.seek((2 + 6 * number) * size)
-                first, between, last = (log.read(size) for _ in range(3))
-                log.seek(start)
-                log.write(last + between + first)
-
-        assert [record.val for record in fetch_all(conn, "t")] == values
 
 
 # ---- a corrupt batch ----

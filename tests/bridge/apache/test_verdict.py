@@ -12,11 +12,11 @@ from tests.support.harness.inconclusive import Inconclusive
 from tests.support.kwire import mktopic
 from tests.support.ledger import Ledger, Numbered
 from tests.support.wait import TimedOut, wait_until
-from tests.support.wire import Refusal, Session, Silence, to_partition
+from tests.support.wire import to_partition
 
 pytestmark = [pytest.mark.apache, pytest.mark.root, pytest.mark.three_nodes]
 
-ELECTION_SECONDS = 15  # asking for its end needs a login, which in an election can block all logins
+ELECTION_SECONDS = 15
 
 
 def send(iggy, stream, topic, partition, payload):
@@ -48,29 +48,7 @@ def judge(gateways, standing, acknowledged=1, **more):
     return f"{raised.typename}: {raised.value}"
 
 
-def block(server, stream, topic, partition):
-    """The primary gets a write while both followers restart. On Iggy 0.9 that can block the partition (README.md)."""
-
-    def primaries():
-        return nodes.primaries(server, topic, partition, stream)
-
-    primary = wait_until(primaries, "a primary", pause=2)[0]
-    for _ in range(5):
-        followers = set(server.nodes) - {primary}
-        with Session(server.addresses[primary], 5, server.ca) as iggy:
-            server.stop(*followers)
-            with pytest.raises((Silence, Refusal)):
-                send(iggy, stream, topic, partition, nodes.PROBE)
-            server.start(*followers)
-            time.sleep(ELECTION_SECONDS)
-
-        try:
-            primary = wait_until(primaries, seconds=10, pause=2)[0]
-        except TimedOut:
-            return
-    pytest.fail("this build of Iggy does not block the partition")
-
-
+@pytest.mark.protocol_0_12  # Iggy 0.9 puts the primaries of a new topic on its leader
 def test_the_failure_is_ours_if_iggy_takes_writes_at_any_primary(gateways):
     """After an election, the partitions of a new topic still begin at node 0."""
     server = gateways.server
@@ -93,20 +71,14 @@ def test_a_missing_topic_is_no_fault_of_iggy(gateways):
     assert judge(gateways, [("deleted", 0)]).startswith("AssertionError: no node has")
 
 
-@pytest.mark.protocol_0_11
-def test_a_blocked_partition_is_inconclusive_only_if_it_stands_and_nothing_is_lost(gateways, monkeypatch):
-    monkeypatch.setattr(verdict, "CLUSTER_LOG", [])  # the restarts can block that too (README.md)
-    block(gateways.server, "kafka", "t", 0)
+def test_a_cluster_without_a_quorum_is_inconclusive_unless_a_record_is_lost(gateways):
+    def judge_without_quorum(**more):
+        gateways.server.stop(1, 2)
+        return judge(gateways, [], heal=lambda: gateways.server.start(1, 2), **more)
 
-    assert judge(gateways, [("t", 0)]).startswith("Inconclusive: Iggy's SDK cannot write to ('kafka', 't', 0)")
-    assert judge(gateways, [("t", 1)]).startswith("AssertionError: the failure is ours")
-    assert "t: lost (1)" in judge(gateways, [("t", 0)], acknowledged=2)
+    assert judge_without_quorum().startswith(f"Inconclusive: Iggy's SDK cannot write to {verdict.CLUSTER_LOG[0]}")
+    assert "t: lost (1)" in judge_without_quorum(acknowledged=2)
 
 
-@pytest.mark.protocol_0_11
-def test_a_blocked_cluster_log_is_inconclusive_unless_a_commit_is_lost(gateways):
-    block(gateways.server, *verdict.CLUSTER_LOG[0])
-
-    text = judge(gateways, [])
-    assert text.startswith(f"Inconclusive: Iggy's SDK cannot write to {verdict.CLUSTER_LOG[0]}") and "send: " in text
+def test_a_lost_commit_is_a_failure(gateways):
     assert "lost commits: {7}" in judge(gateways, [], missing_commits=lambda: {7})

@@ -13,6 +13,7 @@ from tests.support.wait import TimedOut, wait_until
 
 CLUSTER_LOG = [("kafka.meta", "cluster_log", number) for number in range(SLOTS + 1)]
 READ_SECONDS = 45  # several elections
+FATAL = "partition WAL append does not extend its history"  # a node of Iggy 0.9 logs this, and shuts down
 
 
 class Probe:
@@ -102,6 +103,9 @@ def judge(stall, gateways, applications, standing, missing_commits=tuple, heal=t
     for node, one in gateways.nodes.items():
         if one.process:
             gateways.kill(node)
+
+    fatal = [node for node in server.nodes if FATAL in server.log(node)]
+    assert not fatal, f"the nodes {fatal} of Iggy have shut down with {FATAL!r} (docs/KNOWN_ISSUES.md); {stall}"
 
     blocked = first_blocked(server, [*CLUSTER_LOG, *sorted(set(standing))])
     print("the first partition that Iggy blocks:", blocked, flush=True)

@@ -26,10 +26,7 @@ static void poll_renew_request(struct poll_request *p) {
                                .for_offsets = r->for_offsets,
                                .seeks_write = r->seeks_write,
                                .is_bulk = r->is_bulk,
-                               .copy = p->surveyed > 0                 ? p->surveyed
-                                       : p->repeats == 0               ? p->copy
-                                       : p->repeats <= p->copies_count ? p->repeats
-                                                                       : 0,
+                               .copy = p->surveyed > 0 ? p->surveyed : p->copy,
                                .accepts_truncated = true};
 }
 
@@ -195,19 +192,6 @@ static void check_start(struct poll_request *p) {
 
 /* ---- answers ---- */
 
-/* Repeats 1 to copies_count ask one node each. A last one asks any node, and its answer counts. */
-static bool poll_needs_repeat(const struct poll_request *p) {
-    if (p->copies_count == 1 || p->repeats > p->copies_count || p->wants_end ||
-        p->body.strategy.kind != IGGY_FROM_OFFSET || p->request.op.status == ST_CANCELED)
-        return false;
-
-    struct message_page page;
-    struct page_head head;
-    if (poll_result(p, &page) || !page_head(&page, &head))
-        return p->repeats > 0;
-    return (uint64_t)head.offset > p->body.strategy.value;
-}
-
 /* Takes one node's answer. Returns whether another request follows: to the next node, or to the best one. */
 static bool survey_continues(struct poll_request *p) {
     const bool has_end = !p->status || p->status == ST_TOO_BIG;
@@ -244,17 +228,13 @@ static void poll_on_answer(struct op *op) {
         return;
     }
 
-    if (p->repeats == 0 && !protocol_polls_at_primary(p->request.version))
+    if (!protocol_polls_at_primary(p->request.version))
         p->copies_count = iggy_cluster_nodes_count(p->loop->bridge->settings.cluster);
 
-    if (poll_needs_repeat(p)) {
-        p->repeats++;
-        poll_send(p);
-    } else if (!p->status && p->zero_check != ZERO_UNCHECKED && page_end(&p->page) == 0) {
+    if (!p->status && p->zero_check != ZERO_UNCHECKED && page_end(&p->page) == 0)
         check_start(p);
-    } else {
+    else
         p->done(op);
-    }
 }
 
 int32_t poll_copies_count(const struct bridge_loop *l) {
@@ -267,7 +247,6 @@ void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct i
     p->loop = l;
     p->done = done;
     p->copies_count = 1;
-    p->repeats = 0;
     p->surveyed = 0;
     p->has_polled = p->has_had_message = false;
     if (p->wants_end) {
@@ -294,8 +273,6 @@ enum status poll_result(const struct poll_request *p, struct message_page *page_
         return p->status;
 
     *page_out = p->page;
-    if (p->copies_count > 1)
-        page_cut_at_hole(page_out);
     return ST_OK;
 }
 
@@ -314,27 +291,6 @@ enum status page_next(struct page_iter *i, struct iggy_message *out, uint64_t *o
     }
     *offset_out = i->batch.base_offset + out->offset_delta;
     return ST_OK;
-}
-
-void page_cut_at_hole(struct message_page *page) {
-    uint64_t next = 0;
-    uint32_t count = 0;
-    for (struct bytes left = page->messages; left.len > 0;) {
-        struct page_iter i = {.left = left};
-        struct iggy_message m;
-        uint64_t offset;
-        if (page_next(&i, &m, &offset))
-            return; /* the reader of the page reports the damage */
-
-        if (count > 0 && offset != next) {
-            page->messages.len -= left.len;
-            page->count = count;
-            return;
-        }
-        next = offset + i.batch.messages_count;
-        count += i.batch.messages_count;
-        left = i.left;
-    }
 }
 
 bool page_head(const struct message_page *page, struct page_head *out) {

@@ -31,17 +31,13 @@ enum zero_check {
 };
 
 /*
- * A node of Iggy 0.9 that catches up can store batches in a wrong order, so that its answers skip offsets.
- * In a cluster with protocol 0.11, a page is therefore cut at the first skipped offset. If the requested offset
- * is skipped, the poll asks the other nodes; if no node has it, the poll returns the later messages.
- *
  * in  body.strategy, body.count, request.deadline_ms, request.for_offsets, request.seeks_write,
  *     request.writer, request.substitute
  */
 struct poll_request {
     struct iggy_request request;
     struct iggy_poll_messages_req body;
-    int32_t copy;               /* in: the node to ask first, as request.copy */
+    int32_t copy;               /* in: the node to ask, as request.copy */
     enum zero_check zero_check; /* in */
 
     /*
@@ -61,8 +57,7 @@ struct poll_request {
     struct message_page page;
     int32_t copies_count; /* nodes that can answer the poll */
     bool is_deferred;     /* the last request */
-    int32_t repeats;
-    int32_t surveyed; /* with wants_end: the node that is being asked; 0: none */
+    int32_t surveyed;     /* with wants_end: the node that is being asked; 0: none */
     int32_t best_copy;
     int64_t best_end;
     bool has_polled, has_had_message; /* for zero_check */
@@ -107,9 +102,6 @@ struct page_iter {
 };
 /* ST_NOT_FOUND: there are no more. Any other error: the header of a batch is malformed. After a malformed message, the next batch follows. offset_out: of the message. */
 MUST_USE enum status page_next(struct page_iter *i, struct iggy_message *out, uint64_t *offset_out);
-
-/* Ends the page before the first batch that does not continue the offsets of the previous one. */
-void page_cut_at_hole(struct message_page *page);
 
 /* The first message of a page. */
 struct page_head {

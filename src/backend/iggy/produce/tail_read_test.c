@@ -468,7 +468,7 @@ static int poll_connection(struct fake_server *node, int nth) {
     return serial;
 }
 
-/* During an election no login is possible, so a read on a new connection would delay the client. */
+/* During an election a login can take long, so a read on a new connection would delay the client. */
 TEST(the_end_is_read_behind_a_write_at_its_node_and_without_a_new_login_at_the_others) {
     struct turn turn;
     open_cluster();
@@ -491,23 +491,6 @@ TEST(the_end_is_read_behind_a_write_at_its_node_and_without_a_new_login_at_the_o
     CHECK_EQ(poll_connection(&followers[0], follower_polls + 1), searcher);
 
     attempt_end(&turn, -1);
-    rig_close(&rig);
-    fake_stop(&followers[0]);
-    fake_stop(&followers[1]);
-}
-
-TEST(offsets_that_the_longest_replica_skips_are_read_from_another_node) {
-    struct turn turn;
-    open_cluster();
-    hold_write(&turn, 7);
-    fake_set_end(&followers[1], "t", 0, RECORDS);
-    fake_write(&followers[1], "t", 0, (struct fake_messages){0});
-
-    const int polls = fake_seen(&followers[0], IGGY_CMD_poll_messages);
-    leave_in_doubt(true);
-    replicate_late(polls, 0);
-    attempt_end(&turn, 0);
-
     rig_close(&rig);
     fake_stop(&followers[0]);
     fake_stop(&followers[1]);

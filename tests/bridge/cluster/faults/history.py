@@ -6,7 +6,6 @@ from pathlib import Path
 
 from tests.bridge.apache import nodes
 from tests.bridge.cluster.faults import abandoned, blows, network_faults
-from tests.bridge.cluster.faults.log_audit import CopyAudits
 from tests.bridge.cluster.faults.ordeal import NODES, Ordeal, ordeal, say
 from tests.support.application import PROTOCOLS
 from tests.support.asks import connect
@@ -31,8 +30,6 @@ class History(Ordeal):
         self.has_tls = "IGGY_TLS_CA_FILE" in gateways.settings
         self.lone, self.recreated = None, []
         self.log_starts = {node: Path(gateways[node].log_path).stat().st_size for node in NODES}
-        if blows.has_fragile_nodes(kind):
-            self.audit = CopyAudits(gateways.server, gateways.server.ca)
 
     def protocols(self, name):
         return ["classic" if name == OLD_JAVA else self.chance.choice(PROTOCOLS)]
@@ -138,13 +135,12 @@ class History(Ordeal):
         """Two faults around the gateways, and one of Iggy's nodes."""
         chance, around = self.chance, network_faults.AROUND_GATEWAYS
         faults = [*chance.sample(around, 2), chance.choice(network_faults.of_iggy(self.kind))]
-        if not blows.has_fragile_nodes(self.kind):  # a node of Iggy 0.9 does not catch up under load, so its fault is last
-            chance.shuffle(faults)
+        chance.shuffle(faults)
 
         for fault in faults:
             is_mixed = fault not in network_faults.NEED_ALL_GATEWAYS
             of_gateway = is_mixed and chance.random() < 0.6 and next(self.gateway_faults)
-            has_quorum_to_spare = len(self.iggy_hosts) > 1 and not blows.has_fragile_nodes(self.kind) and fault in around
+            has_quorum_to_spare = len(self.iggy_hosts) > 1 and fault in around
             of_iggy = is_mixed and has_quorum_to_spare and chance.random() < 0.3 and next(self.iggy_faults)
 
             if chance.random() < 0.3:

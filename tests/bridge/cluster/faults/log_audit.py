@@ -67,10 +67,10 @@ class Slot:
 class Audit:
     """server: Apache's, or the listener behind the stand-in. Commits are the witness's, named by their offset."""
 
-    def __init__(self, server, ca=None, only=None):
+    def __init__(self, server, ca=None):
         self.ca = ca
         addresses = server.addresses if isinstance(server, Apache) else [server.iggy_address]
-        self.addresses = itertools.cycle([only] if only else addresses)
+        self.addresses = itertools.cycle(addresses)
         self.slots = [Slot(number) for number in range(SLOTS)]
         self.counted = {}  # for each commit, the writer of its first record that counted
         self.fenced = set()  # commits in records that did not count
@@ -79,8 +79,7 @@ class Audit:
     def _read(self, iggy, slot):
         while messages := iggy.poll(STREAM, TOPIC, slot.partition, value=slot.next, count=50)[-1]:
             for message in messages:
-                if message["offset"] != slot.next:
-                    return  # this node's copy is in the wrong order; the next read asks another node
+                assert message["offset"] == slot.next, f"slot {slot.partition} lacks offset {slot.next}"
 
                 if message["payload"] == PROBE:
                     slot.next += 1
@@ -125,19 +124,3 @@ class Audit:
             f"the busiest slot got {busiest.bytes >> 20} MiB, held at most {self.peak_bytes >> 20} MiB, "
             f"and begins at offset {busiest.first}"
         )
-
-
-class CopyAudits:
-    """One Audit for each of Apache's nodes. A former primary can keep a record that the others have replaced, and no
-    later record counts in its copy."""
-
-    def __init__(self, server, ca=None):
-        self.audits = [Audit(server, ca, address) for address in server.addresses]
-        self.turns = itertools.cycle(self.audits)
-
-    def missing(self, acknowledged, reported):
-        found = next(self.turns).missing(acknowledged, reported)
-        return found if isinstance(found, str) else found.difference(*(one.counted for one in self.audits))
-
-    def __str__(self):
-        return str(max(self.audits, key=lambda one: len(one.counted)))

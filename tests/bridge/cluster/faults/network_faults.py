@@ -233,6 +233,4 @@ NEED_ALL_GATEWAYS = [last_gateway_loses_iggy, requests_are_overtaken, quorum_and
 
 
 def of_iggy(kind):
-    if blows.has_fragile_nodes(kind):
-        return OF_ONE_NODE  # the loss of a quorum blocks its partitions (tests/bridge/apache/README.md)
     return [*([machine_dies] if kind == "0.11" else OF_ONE_NODE), quorum_and_gateways_die]

@@ -10,6 +10,7 @@ from tests.bridge.apache import verdict
 from tests.bridge.cluster.faults import blows, stalls
 from tests.bridge.cluster.faults.log_audit import Audit
 from tests.bridge.cluster.faults.witness import GROUPS, ONCE, PARTITIONS, TOPIC, Witness
+from tests.bridge.kinds import protocol_of
 from tests.support.application import PATIENCE, PROTOCOLS
 from tests.support.deployment import deployment
 from tests.support.fetchers import checked_fetches
@@ -206,9 +207,7 @@ class Ordeal:
             if chance.random() < 0.5:
                 self._strike(stack, next(self.iggy_faults), chance.randrange(3))
 
-            # While a node of Iggy 0.9 is away, a partition can lack its quorum (tests/bridge/apache/README.md).
-            lacks_node = blows.has_fragile_nodes(self.kind) and self.gateways.server.away
-            if chance.random() < 0.5 or lacks_node:
+            if chance.random() < 0.5:
                 self.wait(chance.uniform(0, 8))  # ends before, during or after the takeover
             else:
                 self.settle()
@@ -257,10 +256,10 @@ def ledger(kind, name):
     tolerated = {REREAD}
     if name != "verifiable":
         tolerated |= {RESET, *(() if name.startswith(IDEMPOTENT) else AT_LEAST_ONCE)}
-    if kind == "0.11" or blows.has_fragile_nodes(kind):
+    if protocol_of(kind) == "0.11":
         tolerated |= {*AT_LEAST_ONCE}
-    if blows.has_fragile_nodes(kind):
-        tolerated |= {END_BACK, GAP, MOVED, RESET}
+        if kind == "apache-cluster":
+            tolerated |= {END_BACK, GAP, MOVED, RESET}
     return Ledger(*tolerated)
 
 
