@@ -137,8 +137,7 @@ class Run:
         return {part["leader"] for part in answer["topics"][0]["parts"]}
 
     def move_cluster_log(self) -> None:
-        """Existing partitions elect another primary, and those of later topics still begin at node 0. Nothing is
-        sent meanwhile, because a write or a login in an election can block Iggy."""
+        """Existing partitions elect another primary, and those of later topics still begin at node 0."""
         server = self.gateways.server
         for node in self.gateways.nodes:
             self.gateways.stop(node)

@@ -21,8 +21,8 @@ QUIET = {"log_level": 0}
 SLACK = 10  # seconds that the gateway's clients may pause longer than the control
 STEPS = [*itertools.product(("produce", "consume"), PARTITIONS), ("commit", 0)]
 
-# These are only shown. Protocol 0.11 cannot prevent duplicates, and the copies of Iggy 0.9 can differ in the
-# offsets of a record (README.md). There, a reset fails a scenario through librdkafka's log.
+# These are only shown. Protocol 0.11 cannot prevent duplicates, and any node of Iggy 0.9 answers reads, also
+# a late one or a former primary. There, a reset fails a scenario through librdkafka's log.
 TOLERATED = {
     "0.11": (*AT_LEAST_ONCE, MOVED, REPLACED, GAP, REREAD, RESET, "client error", "nodes differ"),
     "0.12": (REREAD, "client error"),

@@ -66,7 +66,7 @@ def stored(server, partitions):
 
     try:
         wait_until(all_answer, seconds=READ_SECONDS, pause=2)
-    except TimedOut:  # Iggy can block its logins too
+    except TimedOut:
         print(f"only the nodes {list(copies)} can be read, so all are restarted", flush=True)
         server.stop()
         server.start()

@@ -17,7 +17,7 @@ struct topic_facts {
     uint64_t message_expiry_us, max_topic_size;      /* IGGY_NEVER: unlimited; 0: the server's default */
     uint64_t segment_size;                           /* 0: unknown */
     bool expiry_is_set, size_is_set, segment_is_set; /* by a client */
-    bool keeps_options;                              /* Iggy 0.9 cannot remove an option that was set */
+    bool keeps_options;                              /* protocol 0.11: a removed option can stay set */
     bool is_internal;                                /* OFFSETS_TOPIC */
     bool persisted;               /* messages are on stable storage before they are acknowledged */
     bool persists_offsets;        /* the same for the offsets that Iggy stores for groups */

@@ -8,7 +8,7 @@ from tests.support import effort
 
 pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.spread, pytest.mark.needs("standin", "steady")]
 
-# Alone, because on a busy machine the nodes hold elections, which can block a partition before any fault.
+# Alone, because on a busy machine the nodes hold elections before any fault.
 APACHE = [pytest.mark.apache, pytest.mark.history, pytest.mark.alone]
 
 
