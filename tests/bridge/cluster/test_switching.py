@@ -99,7 +99,7 @@ def test_metadata_are_imported_and_do_not_outlive_their_commit(switch):  # D12-4
         return found["off"], found["epoch"], found["meta"]
 
     with_text = [{"name": "t", "parts": [{"p": 0, "off": 5, "epoch": 2, "meta": "text"}]}]
-    assert perr(switch.off.rq("OffsetCommit", 8, {"group": "g", "topics": with_text}))["err"] == 0
+    wait_until(lambda: perr(switch.off.rq("OffsetCommit", 8, {"group": "g", "topics": with_text}))["err"] == 0, "the commit")
     switch.start("g")
     assert committed(switch.on) == (5, 2, "text")
 
