@@ -67,7 +67,7 @@ static struct routing_step step_at(struct routing *r, struct routing_call *c, en
     if (node == ROUTING_NO_NODE)
         return step_fail;
 
-    bool is_closed = (connected >> node & 1) == 0 && routing_is_closed(r, node);
+    bool is_closed = (connected >> node & 1) == 0 && routing_is_closed(r, node, now_ms);
     if (is_closed && r->members_count > 0 && !call_may_await_login(r, c, now_ms))
         return step_fail;
 

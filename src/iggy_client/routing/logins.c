@@ -21,8 +21,22 @@
 #define UNANSWERED_PAUSE_MS_FIRST 1000
 #define UNANSWERED_PAUSE_MS_MAX   8000
 
-bool routing_is_closed(const struct routing *r, int32_t node) {
-    return r->nodes[node].pause.count > 0 || r->login_pause.count > 0;
+/* Iggy 0.9 completes no login until the nodes have replaced a lost leader (G-47). */
+static bool node_awaits_election(const struct routing *r, int32_t node, int64_t now_ms) {
+    if (r->version >= IGGY_0_12_0 || !r->is_watched)
+        return false;
+
+    for (int32_t i = 0; i < r->nodes_count; i++) {
+        int32_t leader = votes_lost_leader(r, i, now_ms);
+        if (leader != ROUTING_NO_NODE && leader != node)
+            return true;
+    }
+    return false;
+}
+
+bool routing_is_closed(const struct routing *r, int32_t node, int64_t now_ms) {
+    return r->nodes[node].pause.count > 0 || r->login_pause.count > 0 ||
+           node_awaits_election(r, node, now_ms);
 }
 
 /* The entry for another login of this rank. NULL: it must wait. */

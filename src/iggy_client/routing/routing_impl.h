@@ -30,10 +30,13 @@ int32_t routing_any_node(const struct routing *r, uint32_t turn, uint64_t attemp
 /* The node has named this leader, or ROUTING_NO_NODE. */
 void votes_take(struct routing *r, int32_t node, int32_t leader, int64_t now_ms);
 
+/* The leader that `node` reports, if it went down within ROUTING_ELECTION_MS; else ROUTING_NO_NODE. */
+int32_t votes_lost_leader(const struct routing *r, int32_t node, int64_t now_ms);
+
 /* ---- logins.c ---- */
 
 /* Whether a new connection to the node would probably wait or fail. */
-bool routing_is_closed(const struct routing *r, int32_t node);
+bool routing_is_closed(const struct routing *r, int32_t node, int64_t now_ms);
 
 /* ---- restarts.c ---- */
 

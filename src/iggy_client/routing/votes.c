@@ -94,8 +94,7 @@ bool routing_has_quorum(const struct routing *r, int64_t now_ms) {
     return !r->is_watched || r->members_count == 0 || now_ms - r->agreed_ms < ROUTING_ELECTION_MS;
 }
 
-/* The leader that `node` reports, if it went down within ROUTING_ELECTION_MS; else ROUTING_NO_NODE. */
-static int32_t votes_lost_leader(const struct routing *r, int32_t node, int64_t now_ms) {
+int32_t votes_lost_leader(const struct routing *r, int32_t node, int64_t now_ms) {
     const struct routing_node *n = &r->nodes[node];
     const int32_t leader = node_votes(n, now_ms) && !n->is_outvoted ? n->vote : ROUTING_NO_NODE;
     const bool is_lost = leader != ROUTING_NO_NODE && r->nodes[leader].is_down &&
