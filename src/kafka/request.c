@@ -215,6 +215,20 @@ static void request_begin_alone(struct request *r) {
         request_no_reply(r);
 }
 
+static void request_handle_again(struct request *r) {
+    r->arrived_ms = loop_now_ms(r->loop);
+    r->api->handle(r);
+}
+
+bool request_go_alone(struct request *r) {
+    if (r->session->alone == r) /* then it has had its turn, and may be on another loop */
+        return true;
+
+    assert(r->loop == r->conn_loop && !r->session->alone);
+    r->session->alone = r;
+    return request_has_turn(r, request_handle_again);
+}
+
 /* The previous request of the same API has passed this check, so the ones before it do not matter. */
 static bool request_changes_version(const struct request *r) {
     for (const struct link *l = r->link.prev; l != &r->session->requests; l = l->prev) {

@@ -109,6 +109,12 @@ const bool *request_left_flag(const struct request *r);
 /* Whether all earlier requests of the connection were answered. False: on_turn runs after that. */
 MUST_USE bool request_has_turn(struct request *r, void (*on_turn)(struct request *r));
 
+/*
+ * Gives the request ORDER_ALONE. Call it from the handler itself, before anything has taken effect.
+ * False: earlier requests are open, and the handler is called again after them.
+ */
+MUST_USE bool request_go_alone(struct request *r);
+
 /* The counters of the handler's loop (kafka/metrics.h). */
 struct loop_metrics *request_metrics(const struct request *r);
 

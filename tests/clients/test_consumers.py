@@ -1,7 +1,9 @@
-"""Fair fetches (D2-4), long and empty group ids (D12-3, D12-12), wherever records and offsets are stored."""
+"""Fair fetches (D2-4), long and empty group ids, and the commit of -2 (D12-3, D12-12), wherever records and offsets are stored."""
 
 import contextlib
 import struct
+import subprocess
+from pathlib import Path
 
 import pytest
 from confluent_kafka import Consumer
@@ -10,6 +12,7 @@ from tests.support.asks import commit, commits, connect, try_commit, write
 from tests.support.deployment import deployment
 from tests.support.joins import described, heartbeat, join_classic, join_consumer
 from tests.support.kwire import batch, fetch, mktopic, perr, pparts, produce, rnd
+from tests.support.peers import HOME, installed
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
@@ -18,7 +21,7 @@ SETTINGS = {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
 KINDS = ["embedded", "0.11", "cluster", "cluster on"]
 KINDS += [pytest.param(kind, marks=pytest.mark.apache) for kind in ("apache", "apache on")]
 LONGEST = 32767
-INVALID_GROUP_ID, GROUP_ID_NOT_FOUND = 24, 69
+UNKNOWN_TOPIC_OR_PARTITION, INVALID_GROUP_ID, GROUP_ID_NOT_FOUND = 3, 24, 69
 
 
 @pytest.fixture(scope="module", params=KINDS)
@@ -147,3 +150,39 @@ def test_the_empty_group_id_has_no_offsets_and_takes_none(server):
 
         assert try_commit(conn, "", topic, 1)["err"] == INVALID_GROUP_ID
         assert commits(conn, "") == {}
+
+
+def test_a_commit_of_minus_two_stores_the_start_of_the_log(server):
+    with connect(server) as conn:
+        topic, group = new_topic(conn, 3), rnd("g")
+        write(conn, topic, [b"x"] * 10)
+        start = 0
+        if server.settings.get("BACKEND") != "iggy":
+            start = 4
+            conn.rq("DeleteRecords", 1, {"topics": [{"name": topic, "parts": [{"p": 0, "off": start}]}], "timeout": 5000})
+        wait_until(lambda: try_commit(conn, group, topic, 9)["err"] == 0)
+
+        parts = [{"p": 0, "off": -2}, {"p": 1, "off": -2}, {"p": 2, "off": -1}, {"p": 3, "off": -2}]
+        answer = conn.rq("OffsetCommit", 8, {"group": group, "topics": [{"name": topic, "parts": parts}]})
+        assert [part["err"] for part in answer["topics"][0]["parts"]] == [0, 0, 0, UNKNOWN_TOPIC_OR_PARTITION]
+        assert commits(conn, group) == {(topic, 0): start, (topic, 1): 0}
+
+        (found,) = conn.rq("Metadata", 12, {"topics": [{"name": topic}]})["topics"]
+        for offsets, last in ((7, -2), start), ((-2, 7), 7), ((-2, 8, -2, -2, 9), 9):
+            for offset in offsets:
+                topics = [{"id": found["id"], "parts": [{"p": 0, "off": offset}]}]
+                conn.send("OffsetCommit", 10, {"group": group, "topics": topics})
+            assert [perr(conn.recv(60))["err"] for _ in offsets] == [0] * len(offsets)
+            assert commits(conn, group)[topic, 0] == last
+
+
+@pytest.mark.parametrize("kind", ["embedded", "0.12", pytest.param("apache", marks=pytest.mark.apache)])
+def test_kafkajs_resets_a_group_to_the_start(kind):
+    with deployment(kind, **SETTINGS) as started, connect(started.brokers[0]) as conn:
+        topic = new_topic(conn)
+        write(conn, topic, [b"x"] * 10)
+        commit(conn, "g", topic, 6)
+
+        command = installed(["env", f"NODE_PATH={HOME}/js/node_modules", "node", Path(__file__).with_name("reset_to_start.js")])
+        printed = subprocess.run([*command, started.brokers[0].bootstrap, "g", topic], capture_output=True, timeout=120, check=True)
+        assert (printed.stdout, commits(conn, "g")) == (b"0\n", {(topic, 0): 0})

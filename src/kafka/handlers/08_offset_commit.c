@@ -1,12 +1,13 @@
 /*
  * OffsetCommit, v2-v10: stores how far a group has read.
  *
- *   offset_commit_handle -> [coordinator's loop] check_begin -> offset_commit_on_checked -> backend_commit -> offset_commit_on_stored: answer
+ *   offset_commit_handle -> [for -2: backend_offsets -> starts_on_found] -> [coordinator's loop] check_begin
+ *     -> offset_commit_on_checked -> backend_commit -> offset_commit_on_stored: answer
  *
  * - With CLUSTER=on backend_commit starts inside the check, so that the group cannot move between the two.
  * - The response has no error for the whole request, so such an error is set for every partition (D12-4).
  * - Each entry of the request has its own error code, in the same order. If a partition has several entries, only the last offset is stored (D12-6).
- * - A negative offset deletes the stored one. A retention time (v2-v4) can only keep an offset longer (D12-3).
+ * - The offset -2 stores the log's start, and any other negative one deletes the stored offset. A retention time (v2-v4) can only keep an offset longer (D12-3).
  * - v10 names topics by id. The backend gets only the id, so the offset cannot reach a recreated topic (D12-1).
  */
 #define XXH_INLINE_ALL
@@ -24,6 +25,7 @@
 #define COMMIT_WAIT_MS     3000 /* D12-20 */
 #define LOCK_WAIT_MS       500  /* of that time (D11-131) */
 #define METADATA_BYTES_MAX 4096 /* Kafka's offset.metadata.max.bytes */
+#define OFFSET_OF_START    -2   /* as KafkaJS commits it */
 #define EPOCHS_FROM        9
 #define IDS_FROM           10
 #define KEEP_LONGER_MS_MAX ((int64_t)100 * 365 * 24 * 3600 * 1000) /* sums of times cannot overflow */
@@ -33,6 +35,8 @@ struct offset_commit {
     struct groups_job job;
     struct group_check check;
     struct backend_commit commit;
+    struct backend_offsets
+        starts; /* a part for each part of commit with OFFSET_OF_START, in the same order */
     bool is_in_cluster;
     int32_t *part_of_entry; /* for each entry of the request: its index in commit.parts */
     int32_t *latest;        /* by hash of topic and partition: 1 + index of the newest part; 0: none */
@@ -213,20 +217,9 @@ static void check_begin(struct groups_job *job, struct coordinator *c, int64_t n
     coordinator_check(c, &container_of(job, struct offset_commit, job)->check, now_ms);
 }
 
-void offset_commit_handle(struct request *r) {
+static void check_submit(struct offset_commit *o) {
+    struct request *r = o->request;
     const struct offset_commit_req *in = offset_commit_in(r);
-    int16_t refusal = request_refusal(r, in->group_id);
-    if (refusal) {
-        offset_commit_answer(r, NULL, refusal);
-        return;
-    }
-    struct offset_commit *o = request_array(r, struct offset_commit, 1);
-    if (!o)
-        return;
-    o->request = r;
-    if (!commit_prepare(o))
-        return;
-
     o->check = (struct group_check){
         .call.done = check_done,
         .group = in->group_id,
@@ -244,4 +237,70 @@ void offset_commit_handle(struct request *r) {
                                           .deadline_ms = r->arrived_ms + LOCK_WAIT_MS,
                                           .elsewhere = GROUP_UNKNOWN_MEMBER};
     groups_submit(r->kafka->groups, &o->job, check_begin, r->loop, offset_commit_on_checked);
+}
+
+/* ---- the offset -2 ---- */
+
+static bool part_wants_start(const struct backend_commit_part *part) {
+    return part->status == ST_OK && part->offset == OFFSET_OF_START;
+}
+
+static void starts_on_found(struct op *op) {
+    struct offset_commit *o = container_of(op, struct offset_commit, starts.op);
+    const struct backend_offset_part *start = o->starts.parts;
+    for (int32_t i = 0; i < o->commit.parts_count; i++) {
+        struct backend_commit_part *part = &o->commit.parts[i];
+        if (!part_wants_start(part))
+            continue;
+        assert(start->status != ST_OK || start->offset >= 0);
+        part->status = start->status;
+        part->offset = start->offset;
+        part->leader_epoch = -1;
+        start++;
+    }
+    assert(start == o->starts.parts + o->starts.parts_count);
+    check_submit(o);
+}
+
+static void starts_find(struct offset_commit *o, int32_t count) {
+    struct request *r = o->request;
+    o->starts = (struct backend_offsets){.user = r->user,
+                                         .parts = request_array(r, struct backend_offset_part, count),
+                                         .deadline_ms = o->commit.deadline_ms};
+    if (!o->starts.parts)
+        return;
+
+    for (int32_t i = 0; i < o->commit.parts_count; i++) {
+        const struct backend_commit_part *part = &o->commit.parts[i];
+        if (part_wants_start(part))
+            o->starts.parts[o->starts.parts_count++] = (struct backend_offset_part){
+                .topic = part->topic, .id = part->id, .partition = part->partition, .kind = OFFSET_EARLIEST};
+    }
+    op_init(&o->starts.op, r->loop, starts_on_found);
+    backend_offsets(r->kafka->settings.backend, &o->starts);
+}
+
+void offset_commit_handle(struct request *r) {
+    const struct offset_commit_req *in = offset_commit_in(r);
+    int16_t refusal = request_refusal(r, in->group_id);
+    if (refusal) {
+        offset_commit_answer(r, NULL, refusal);
+        return;
+    }
+    struct offset_commit *o = request_array(r, struct offset_commit, 1);
+    if (!o)
+        return;
+    o->request = r;
+    if (!commit_prepare(o))
+        return;
+
+    int32_t starts_count = 0;
+    for (int32_t i = 0; i < o->commit.parts_count; i++)
+        starts_count += part_wants_start(&o->commit.parts[i]);
+
+    /* The lookup takes time, in which a later commit of the connection must not overtake this one. */
+    if (starts_count == 0 || request_has_stub(r))
+        check_submit(o);
+    else if (request_go_alone(r))
+        starts_find(o, starts_count);
 }
