@@ -256,6 +256,18 @@ def test_the_gauges_are_absent_while_iggy_has_no_quorum():
 
 
 @pytest.mark.parametrize("kind", ["cluster", REAL])
+def test_nodes_that_are_down_are_not_in_sync_while_iggy_has_no_quorum(kind):
+    with serving(kind) as (site, conn), node_down(site, 1), node_down(site, 2):
+        wait_for_gauges(site, None, None)
+
+        def in_sync():
+            (topic,) = conn.rq("Metadata", 9, {"topics": [{"name": "three"}], "auto": False})["topics"]
+            return [(len(one["isr"]), len(one["offline"])) for one in topic["parts"]]
+
+        wait_until(lambda: in_sync() == [(1, 2)] * 3, lambda: f"one replica in sync, not {in_sync()}", SECONDS)
+
+
+@pytest.mark.parametrize("kind", ["cluster", REAL])
 def test_metadata_has_a_topic_of_another_gateway_while_all_nodes_are_down(kind):
     """Clients take a topic with an error for deleted, and rebalance (D4-18)."""
     with deployment(kind, gateways=2, THREADS=4) as site, contextlib.ExitStack() as stack:

@@ -52,6 +52,7 @@ struct replica_watch {
     struct topic_replicas *topics; /* owned; in the order of the list */
     struct partition_counts sums;
     uint32_t unusable_nodes; /* iggy_replica_bit of each */
+    bool has_quorum;         /* otherwise Iggy reports nothing, and those nodes count as not in sync */
     bool is_known;
 
     /* Only on the loop. */
@@ -156,7 +157,7 @@ static void watch_pause(struct replica_watch *w) {
     (void)call_pause_start(w->loop, &w->pause, watch_now_ms(w) + TICK_MS, watch_on_tick);
 }
 
-/* Without answers the states stay, as on a Kafka broker without its controller. */
+/* Without answers the states stay. */
 static void round_end(struct replica_watch *w, bool is_answered) {
     w->round_due_ms = watch_now_ms(w) + CALM_PAUSE_MS;
     if (!is_answered)
@@ -280,7 +281,7 @@ static void watch_on_listing(struct op *op) {
 /* ---- when to read ---- */
 
 /* Costs no request: the router watches the nodes. */
-static void watch_note_nodes(struct replica_watch *w) {
+static void watch_note_nodes(struct replica_watch *w, bool has_quorum) {
     struct iggy_node_view nodes[IGGY_NODES_MAX];
     const int32_t count = iggy_cluster_nodes(w->loop->bridge->settings.cluster, nodes);
     uint32_t down = 0, outvoted = 0;
@@ -295,6 +296,7 @@ static void watch_note_nodes(struct replica_watch *w) {
 
     pthread_mutex_lock(&w->lock);
     w->unusable_nodes = down | outvoted;
+    w->has_quorum = has_quorum;
     pthread_mutex_unlock(&w->lock);
 }
 
@@ -309,8 +311,8 @@ static void watch_on_tick(struct call_pause *pause) {
         return;
     }
 
-    watch_note_nodes(w);
-    if (!iggy_cluster_has_quorum(cluster, why, sizeof why)) { /* the nodes that answer have old reports */
+    watch_note_nodes(w, iggy_cluster_has_quorum(cluster, why, sizeof why));
+    if (!w->has_quorum) { /* the nodes that answer have old reports */
         w->unsettled_until_ms = now_ms + UNSETTLED_MS;
         round_end(w, false);
     } else if (w->list && now_ms < w->round_due_ms && !watch_is_unsettled(w)) {
@@ -345,9 +347,11 @@ static uint8_t partition_missing(const struct partition_replicas *p, uint32_t re
 enum status replica_watch_fill(struct replica_watch *w, struct arena *a, struct backend_topic *topic) {
     const uint32_t restarted = watch_restarted(w);
     pthread_mutex_lock(&w->lock);
+    const uint32_t lost = w->has_quorum ? 0 : w->unusable_nodes;
+    const bool has_doubts = (restarted | lost) != 0;
     const struct topic_replicas *t =
-        w->sums.under_replicated > 0 || restarted != 0 ? table_find(w, topic->name, &topic->id) : nullptr;
-    const bool is_healthy = restarted == 0 && (!t || t->counts.under_replicated == 0);
+        w->sums.under_replicated > 0 || has_doubts ? table_find(w, topic->name, &topic->id) : nullptr;
+    const bool is_healthy = !has_doubts && (!t || t->counts.under_replicated == 0);
     struct backend_partition_health *health =
         is_healthy ? nullptr : arena_take_array(a, struct backend_partition_health, topic->partitions_count);
 
@@ -358,7 +362,8 @@ enum status replica_watch_fill(struct replica_watch *w, struct arena *a, struct 
 
     for (uint32_t i = 0; health && i < (uint32_t)topic->partitions_count; i++) {
         const struct partition_replicas *p = t && i < t->partitions_count ? &t->partitions[i] : nullptr;
-        const uint8_t missing_count = p ? partition_missing(p, restarted) : unread_count;
+        const uint8_t lost_count = (uint8_t)__builtin_popcount(p ? p->members & lost : lost);
+        const uint8_t missing_count = MAX(p ? partition_missing(p, restarted) : unread_count, lost_count);
         health[i] =
             (struct backend_partition_health){.missing_count = missing_count,
                                               .down_count = (uint8_t)MIN(missing_count, unusable_count),
