@@ -25,6 +25,23 @@ static void keep_bytes(struct pattern_cursor *c, size_t count) {
     c->from += count;
 }
 
+/*
+ * At the start of an alternative outside all groups. If it has no special character but dots, it is a name,
+ * and is copied so that it matches only itself.
+ */
+static bool copy_name(struct pattern_cursor *c) {
+    const char *end = c->from + strcspn(c->from, "|[]()*+?{}^$\\");
+    if (end == c->from || (*end && *end != '|'))
+        return false;
+
+    while (c->from < end) {
+        if (*c->from == '.')
+            *c->to++ = '\\';
+        keep_bytes(c, 1);
+    }
+    return true;
+}
+
 /* ---- lists ---- */
 
 /* As in Kafka, the ends lose white space and then quotes, all blanks go, and each comma becomes a bar. */
@@ -68,8 +85,17 @@ const char *name_pattern_bracket_end(const char *at, const char *end) {
 }
 
 static const char *copy_posix(struct pattern_cursor *c, bool *has_comma_out) {
+    int depth = 0;
+    bool begins_branch = true;
     for (const char *end = c->from + strlen(c->from); c->from < end;) {
         const char *at = c->from;
+        if (begins_branch && copy_name(c)) {
+            *has_comma_out |= memchr(at, ',', (size_t)(c->from - at)) != NULL;
+            continue;
+        }
+
+        depth += (*at == '(') - (*at == ')');
+        begins_branch = *at == '|' && depth == 0;
         size_t len = *at == '\\' && at[1] ? 2 : 1;
         if (*at == '[')
             len = (size_t)(name_pattern_bracket_end(at, end) - at);
@@ -151,9 +177,13 @@ static const char *copy_java(struct pattern_cursor *c) {
     int depth = 0;
     int anchored_depth = 0; /* this many of the open groups, from the outside, contain ^ or $ */
 
-    while (*c->from && !refusal) {
+    for (bool begins_branch = true; *c->from && !refusal;) {
         const char *at = c->from;
+        if (begins_branch && copy_name(c))
+            continue;
+
         depth += (*at == '(') - (*at == ')');
+        begins_branch = *at == '|' && depth == 0;
         if (depth < 0)
             return "a ) closes no group";
         if (at[0] == '(' && at[1] == '?')

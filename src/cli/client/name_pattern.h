@@ -1,4 +1,8 @@
-/* The regular expressions that select topics and groups. They match whole names. No I/O; any thread. */
+/*
+ * The regular expressions that select topics and groups. They match whole names. In every syntax, an
+ * alternative outside parentheses whose only special characters are dots is a name: a.b does not match a-b.
+ * No I/O; any thread.
+ */
 #ifndef CLI_CLIENT_NAME_PATTERN_H
 #define CLI_CLIENT_NAME_PATTERN_H
 

@@ -19,7 +19,7 @@ static enum pattern_outcome outcome(enum pattern_syntax syntax, const char *text
     return result;
 }
 
-/* Kafka's column has the result of TopicFilter in Kafka 4.4, unless it is REFUSED. */
+/* Kafka's column has the result of TopicFilter in Kafka 4.4, unless it is REFUSED or a name has a dot. */
 TEST(each_syntax_gives_a_pattern_its_own_meaning) {
     static const struct {
         const char *text, *name;
@@ -31,6 +31,18 @@ TEST(each_syntax_gives_a_pattern_its_own_meaning) {
         {"a.*?", "abc", MATCHES, MATCHES, MATCHES},
         {"a\\.\\w\\-\\d{2}", "a.b-12", MATCHES, MATCHES, MATCHES},
         {"\\d", "d", MISSES, MISSES, MISSES},
+
+        {"a.b", "a.b", MATCHES, MATCHES, MATCHES},
+        {"a.b", "a-b", MISSES, MISSES, MISSES},
+        {"a.b|c.*|d.e", "a-b", MISSES, MISSES, MISSES},
+        {"a.b|(c|x)+|d.e", "d-e", MISSES, MISSES, MISSES},
+        {"a.b|c.*|d.e", "d.e", MATCHES, MATCHES, MATCHES},
+        {"c.*, a.b", "a-b", MISSES, MISSES, MISSES},
+        {"c.*, a.b", "a.b", MISSES, MATCHES, MATCHES},
+        {"(a.b)", "a-b", MATCHES, MATCHES, MATCHES},
+        {"x(c|a.b|d)", "xa-b", MATCHES, MATCHES, MATCHES},
+        {"[|]?a.b", "a-b", MATCHES, MATCHES, MATCHES},
+        {"a.b+", "a-b", MATCHES, MATCHES, MATCHES},
 
         {"a,b", "a,b", MATCHES, MISSES, MISSES},
         {"'a, b.*'", "bc", MISSES, MATCHES, MATCHES},
