@@ -1,10 +1,12 @@
 #include <stdio.h>
 
 #include "cli/admin/admin.h"
+#include "cli/admin/log_ranges.h"
 #include "cli/admin/tool.h"
 #include "cli/client/name_pattern.h"
 
 #define INTERNAL_TOPICS "__consumer_offsets, __transaction_state, __share_group_state, __kafka_offsets"
+#define NAME_LETTERS    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define BROKER_DEFAULT  (-1)
 
 /* Limits of librdkafka. */
@@ -146,20 +148,41 @@ static void print_brokers(const char *label, const int32_t *ids, int count) {
         printf("%s%d", i ? "," : "", (int)ids[i]);
 }
 
+/* Returns the error, for which it prints a word instead of each number. */
+static rd_kafka_resp_err_t print_offsets(struct admin_tool *t, const struct topic_ranges *ranges, int index) {
+    static const struct log_range added_meanwhile = {.error = RD_KAFKA_RESP_ERR_OFFSET_NOT_AVAILABLE};
+    const struct log_range *r = index < ranges->count ? &ranges->items[index] : &added_meanwhile;
+    const char *word = r->error == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE         ? "offline"
+                       : r->error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ? "denied"
+                       : r->error                                                 ? "unknown"
+                       : r->start == r->end                                       ? "none"
+                                                                                  : NULL;
+
+    printf("\tFirstOffset: %s\tLastOffset: %s\tEndOffset: %s",
+           word ? word : TOOL_TEXT(t, "%" PRId64, r->start),
+           word ? word : TOOL_TEXT(t, "%" PRId64, r->end - 1),
+           r->error ? word : TOOL_TEXT(t, "%" PRId64, r->end));
+    return r->error;
+}
+
 /* librdkafka 2.0 has no topic IDs and no eligible leader replicas. "N/A" keeps the other fields in place. */
-static void describe(struct admin_tool *t, const rd_kafka_metadata_topic_t *topic) {
-    const char *const *given = t->args.value, *name = tool_printable(t, topic->topic);
+static void describe(struct admin_tool *t, const char *topic_name, const struct topic_ranges *ranges) {
+    const rd_kafka_metadata_topic_t *topic = tool_topic(t, topic_name);
+    const char *const *given = t->args.value, *name = tool_printable(t, topic_name);
     const bool is_filtered = given[ARG_UNAVAILABLE] || given[ARG_UNDER_REPLICATED];
-    if (topic->err) {
-        tool_fail(t, "Topic '%s': %s", name, rd_kafka_err2str(topic->err));
+    if (!topic || topic->err) {
+        tool_fail(t, "Topic '%s': %s", name,
+                  rd_kafka_err2str(topic ? topic->err : RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART));
         return;
     }
 
-    if (!is_filtered) {
-        struct admin_names overrides;
-        if (!read_overrides(t, topic->topic, &overrides) || (given[ARG_OVERRIDES] && overrides.count == 0))
-            return;
+    /* A user who may not read the settings can still see the offsets. */
+    struct admin_names overrides;
+    const bool has_heading = !is_filtered && read_overrides(t, topic->topic, &overrides);
+    if (!has_heading && !is_filtered && !ranges)
+        return;
 
+    if (has_heading && (!given[ARG_OVERRIDES] || overrides.count > 0)) {
         printf("Topic: %s\tTopicId: N/A\tPartitionCount: %d\tReplicationFactor: %d\tConfigs: ", name,
                topic->partition_cnt, topic->partition_cnt ? topic->partitions[0].replica_cnt : 0);
         for (int i = 0; i < overrides.count; i++)
@@ -167,6 +190,7 @@ static void describe(struct admin_tool *t, const rd_kafka_metadata_topic_t *topi
         putchar('\n');
     }
 
+    rd_kafka_resp_err_t error = RD_KAFKA_RESP_ERR_NO_ERROR;
     for (int i = 0; i < topic->partition_cnt && !given[ARG_OVERRIDES]; i++) {
         const rd_kafka_metadata_partition_t *p = tool_partition(topic, i);
         if (!p || (is_filtered && !(given[ARG_UNAVAILABLE] && p->leader < 0) &&
@@ -177,11 +201,49 @@ static void describe(struct admin_tool *t, const rd_kafka_metadata_topic_t *topi
                p->leader < 0 ? "none" : TOOL_TEXT(t, "%d", (int)p->leader));
         print_brokers("Replicas", p->replicas, p->replica_cnt);
         print_brokers("Isr", p->isrs, p->isr_cnt);
-        puts("\tElr: N/A\tLastKnownElr: N/A");
+        fputs("\tElr: N/A\tLastKnownElr: N/A", stdout);
+        const rd_kafka_resp_err_t own = ranges ? print_offsets(t, ranges, i) : RD_KAFKA_RESP_ERR_NO_ERROR;
+        error = error ? error : own;
+        putchar('\n');
     }
+
+    if (error)
+        tool_fail(t, "Topic '%s': offsets are missing: %s", name, rd_kafka_err2str(error));
 }
 
 /* ---- the command ---- */
+
+/* The sorted names that the pattern matches. Frees the pattern. */
+static struct admin_names take_matches(struct admin_tool *t, struct name_pattern *pattern) {
+    struct admin_names names = {NEEDED_ARRAY(&t->arena, const char *, t->metadata->topic_cnt), 0};
+    for (int i = 0; i < t->metadata->topic_cnt; i++) {
+        const char *name = t->metadata->topics[i].topic;
+        if (name_pattern_matches(pattern, name) &&
+            !(t->args.value[ARG_EXCLUDE_INTERNAL] && str_list_has(STR(INTERNAL_TOPICS), str_of(name))))
+            names.items[names.count++] = TOOL_TEXT(t, "%s", name);
+    }
+    regfree(&pattern->compiled);
+    admin_names_sort(&names);
+    return names;
+}
+
+/* A broker leaves such a name out of its list, and refuses a request for it. This request creates no topic. */
+static bool is_denied(struct admin_tool *t, const char *name) {
+    rd_kafka_t *client = side_client(&t->side, SIDE_PEEKER);
+    rd_kafka_topic_t *topic =
+        name[strspn(name, NAME_LETTERS)] ? NULL : rd_kafka_topic_new(client, name, NULL);
+    if (!topic)
+        return false;
+
+    const rd_kafka_metadata_t *found = NULL;
+    const bool denied = !rd_kafka_metadata(client, 0, topic, &found, side_attempt_ms(&t->side)) &&
+                        found->topic_cnt == 1 &&
+                        found->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
+    if (found)
+        rd_kafka_metadata_destroy(found);
+    rd_kafka_topic_destroy(topic);
+    return denied;
+}
 
 /* Checks --topic, connects, and returns the sorted names that it matches. */
 static struct admin_names select_topics(struct admin_tool *t) {
@@ -194,17 +256,21 @@ static struct admin_names select_topics(struct admin_tool *t) {
                          refusal));
     tool_connect(t);
 
-    struct admin_names names = {NEEDED_ARRAY(&t->arena, const char *, t->metadata->topic_cnt), 0};
-    for (int i = 0; i < t->metadata->topic_cnt; i++) {
-        const char *name = t->metadata->topics[i].topic;
-        if (name_pattern_matches(&pattern, name) &&
-            !(t->args.value[ARG_EXCLUDE_INTERNAL] && str_list_has(STR(INTERNAL_TOPICS), str_of(name))))
-            names.items[names.count++] = name;
-    }
-    regfree(&pattern.compiled);
-    admin_names_sort(&names);
+    const struct admin_names names = take_matches(t, &pattern);
+    if (names.count > 0 || !given)
+        return names;
 
-    if (names.count == 0 && given && t->args.action != DO_LIST && !t->args.value[ARG_IF_EXISTS])
+    /* Kafka's tool would have selected these. */
+    if (!name_pattern_compile(&t->arena, TOOL_TEXT(t, "(%s)", given), PATTERN_KAFKA, &pattern) &&
+        take_matches(t, &pattern).count > 0)
+        report_note(
+            "a dot in a name matches only a dot. For a regular expression, put the name in parentheses");
+
+    if (t->args.action == DO_LIST || t->args.value[ARG_IF_EXISTS])
+        return names;
+    if (is_denied(t, given))
+        tool_fail(t, "Topic '%s': the user needs the permission Describe on it", given);
+    else
         tool_fail(t, "Topic '%s' does not exist as expected", given);
     return names;
 }
@@ -223,6 +289,8 @@ int topics_tool_run(char **words) {
         tool_refuse(t, "--alter needs --partitions");
     if (given[ARG_OVERRIDES] && (given[ARG_UNAVAILABLE] || given[ARG_UNDER_REPLICATED]))
         tool_refuse(t, "--topics-with-overrides cannot be used with a filter of partitions");
+    if (given[ARG_OVERRIDES] && given[ARG_TOPICS_OFFSETS])
+        tool_refuse(t, "--topics-with-overrides prints no partitions, so it cannot be used with --offsets");
 
     if (action == DO_CREATE) {
         rd_kafka_NewTopic_t *topic = new_topic(t, partitions_count);
@@ -232,11 +300,12 @@ int topics_tool_run(char **words) {
     }
 
     const struct admin_names names = select_topics(t);
+    const struct topic_ranges *ranges = given[ARG_TOPICS_OFFSETS] ? log_ranges_read(t, names) : NULL;
     for (int i = 0; i < names.count; i++) {
         if (action == DO_LIST)
             puts(tool_printable(t, names.items[i]));
         else if (action == DO_DESCRIBE)
-            describe(t, tool_topic(t, names.items[i]));
+            describe(t, names.items[i], ranges ? &ranges[i] : NULL);
         else
             change(t, (struct topic_tool_change){names.items[i], partitions_count, NULL});
     }
