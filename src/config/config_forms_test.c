@@ -232,18 +232,6 @@ TEST(a_mistake_beside_a_password_does_not_show_the_password) {
     }
 }
 
-TEST(utf16_is_decoded_unless_it_is_cut_inside_a_character) {
-    static const uint8_t content[] = {0xff, 0xfe, 0xfc, 0x00, 0x3d, 0xd8, 0x00, 0xde};
-    const char *why;
-    char *text = NULL;
-    for (int32_t len = 5; len < 8; len++)
-        CHECK_EQ(text_decode((struct bytes){content, len}, &text, &why), ST_INVALID);
-
-    CHECK_EQ(text_decode((struct bytes){content, 8}, &text, &why), ST_OK);
-    CHECK_TEXT(text, BOM "\xc3\xbc\xf0\x9f\x98\x80");
-    text_free(text);
-}
-
 TEST(the_size_that_must_equal_iggys_is_read_as_iggy_reads_it) {
     CHECK_EQ(LOAD("BACKEND=iggy", "IGGY_PASSWORD=x", "IGGY_MAX_MESSAGE_SIZE=64M"), ST_OK);
     CHECK_EQ(config.iggy_max_message_size, 64000000);

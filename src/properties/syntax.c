@@ -3,12 +3,11 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "base/utf8.h"
+#include "base/text_file.h"
 
 struct properties_cursor {
     const char *at, *end;
-    char *out;      /* has room for 3 bytes for each byte of the text */
-    bool is_latin1; /* as Java saves a file; otherwise UTF-8 */
+    char *out; /* has room for 3 bytes for each byte of the text */
     bool has_bad_escape;
 };
 
@@ -77,10 +76,7 @@ static void put_code_point(struct properties_cursor *c, int32_t point) {
 
 static void take_byte(struct properties_cursor *c) {
     assert(c->at < c->end);
-    if (c->is_latin1)
-        put_code_point(c, (uint8_t)*c->at++);
-    else
-        *c->out++ = *c->at++;
+    *c->out++ = *c->at++;
 }
 
 /* After a backslash. Each of the letters stands for the character at the same place of meanings. */
@@ -141,15 +137,13 @@ void properties_put(struct backend_setting *items, int32_t *count, struct str ke
 
 const char *properties_parse(struct arena *a, struct str text, struct setting_list *out) {
     struct backend_setting *items = arena_take_array(a, struct backend_setting, PROPERTIES_COUNT_MAX);
-    struct properties_cursor c = {.at = text.ptr,
-                                  .end = text.ptr + text.len,
-                                  .out = arena_take_array(a, char, 3 * text.len + 2),
-                                  .is_latin1 = !utf8_is_valid(text.ptr, (size_t)text.len)};
+    struct properties_cursor c = {
+        .at = text.ptr, .end = text.ptr + text.len, .out = arena_take_array(a, char, 3 * text.len + 2)};
     if (!items || !c.out)
         return status_text(ST_NO_MEMORY);
 
     int32_t count = 0;
-    if (str_begins_with(text, STR("\xef\xbb\xbf")))
+    if (str_begins_with(text, STR(TEXT_MARK)))
         c.at += 3;
 
     for (; c.at < c.end; c.at += c.at < c.end) {
@@ -174,6 +168,18 @@ const char *properties_parse(struct arena *a, struct str text, struct setting_li
 
     *out = (struct setting_list){items, count};
     return c.has_bad_escape ? "it has a \\u that is no character; write a backslash as \\\\" : NULL;
+}
+
+const char *properties_file_read(struct arena *a, const char *path, struct str *out) {
+    char *text;
+    const char *why;
+    if (text_file_read_as(path, TEXT_PROPERTIES, &text, &why))
+        return why;
+
+    const bool fits = strlen(text) <= PROPERTIES_BYTES_MAX;
+    *out = arena_text(a, fits ? str_of(text) : STR(""));
+    text_free(text);
+    return !fits ? "it is larger than 1 MiB" : out->ptr ? NULL : status_text(ST_NO_MEMORY);
 }
 
 /* ---- JAAS ---- */

@@ -1,4 +1,4 @@
-/* The syntax of java.util.Properties, and of a JAAS entry. No I/O; any thread. */
+/* The syntax of java.util.Properties, and of a JAAS entry. Any thread. */
 #ifndef PROPERTIES_SYNTAX_H
 #define PROPERTIES_SYNTAX_H
 
@@ -6,10 +6,14 @@
 #include "base/arena.h"
 
 #define PROPERTIES_COUNT_MAX 1000
+#define PROPERTIES_BYTES_MAX (1 << 20)
+
+/* A file or a pipe as UTF-8 in the arena. Returns NULL, or a constant text with the error. Blocks. */
+MUST_USE const char *properties_file_read(struct arena *a, const char *path, struct str *out);
 
 /*
  * Keys and trimmed values, as terminated texts in the arena. Returns NULL, or a constant text with the error.
- * After a wrong escape, *out is set too.
+ * After a wrong escape, *out is set too. text: UTF-8 without a zero byte.
  */
 MUST_USE const char *properties_parse(struct arena *a, struct str text, struct setting_list *out);
 

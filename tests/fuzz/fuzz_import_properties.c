@@ -1,4 +1,5 @@
 /* The input is a file for --from-config or --to-config. */
+#include "base/text_file.h"
 #include "base/utf8.h"
 #include "cli/client/properties.h"
 
@@ -21,17 +22,22 @@ static const char *variable(const char *name, const char *allowlist) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct properties_context context = {.features = str_of(size % 2 ? "oidc,sasl_gssapi" : ""),
                                                .variable = variable};
+    char *text;
+    const char *why;
+    if (size == 0 || text_decode((struct bytes){data, (int32_t)size}, TEXT_PROPERTIES, &text, &why))
+        return 0;
+
     struct arena a;
     struct client_properties read = {0};
     arena_init(&a, NULL, 0, SIZE_MAX);
 
-    const char *problem =
-        properties_read(&a, &context, (struct str){(const char *)data, (int32_t)size}, &read);
+    const char *problem = properties_read(&a, &context, str_of(text), &read);
     const struct setting_list list = read.settings;
     ASSERT_ALWAYS(!problem || list.count == 0);
     for (int32_t i = 0; i < list.count; i++)
         check_setting(list.items[i]);
 
     arena_release(&a);
+    text_free(text);
     return 0;
 }

@@ -2,6 +2,7 @@
  * The input of the command produce. The first three bytes choose the form, the size of each read, and the limit
  * of a line. However the input is cut, the lines must be those of a plain search in the whole input.
  */
+#include "base/text_file.h"
 #include "cli/records/lines.h"
 
 #define CHOICES_BYTES   3
@@ -42,7 +43,8 @@ static struct str expected_line(struct str *rest, struct str given) {
 
     const int32_t left = rest->len - line.len - separator.len;
     *rest = left > 0 ? (struct str){line.ptr + line.len + separator.len, left} : STR_NULL;
-    line.len -= given.len < 0 && line.len > 0 && line.ptr[line.len - 1] == '\r';
+    if (given.len < 0 && str_begins_with(line, STR(TEXT_MARK)))
+        line = (struct str){line.ptr + 3, line.len - 3};
     return line;
 }
 
@@ -64,7 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
 
     for (int32_t len = 1; len > 0;) {
         char *room = line_input_room(&in);
-        ASSERT_ALWAYS(room && in.end <= in.line_bytes_max + 3);
+        ASSERT_ALWAYS(room && in.end <= in.line_bytes_max + 5);
         len = unread.len <= data[1] ? unread.len : data[1] + 1;
         memcpy(room, unread.ptr, (size_t)len);
         in.end += len;
@@ -81,7 +83,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         }
     }
 
-    ASSERT_ALWAYS(rest.len < 0);
+    ASSERT_ALWAYS(rest.len < 0 || (in.separator.len < 0 && str_equal(rest, STR(TEXT_MARK))));
     line_input_release(&in);
     return 0;
 }

@@ -44,7 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const char *why;
     char *text;
     if (size == 0 || size > TEXT_FILE_BYTES_MAX ||
-        text_decode((struct bytes){data, (int32_t)size}, &text, &why))
+        text_decode((struct bytes){data, (int32_t)size}, TEXT_PLAIN, &text, &why))
         return 0;
 
     const struct str typed = str_of(text), clean = text_clean(typed);

@@ -262,11 +262,13 @@ const struct app_command acls_command = {
 const struct app_command produce_command = {
     .name = "produce",
     .summary = "write each line of the standard input as a record",
-    .help = "Writes records to a running broker, with the options of kafka-console-producer.sh.\n"
-            "Example: echo hello | iggy-gateway-kafka produce --topic greetings\n\n"
-            "Reader properties: parse.key, parse.headers and ignore.error (true or false); key.separator,\n"
-            "headers.delimiter, headers.separator, headers.key.separator, null.marker and line.separator.\n"
-            "With an empty line.separator, the whole input is one record.\n",
+    .help =
+        "Writes records to a running broker, with the options of kafka-console-producer.sh.\n"
+        "Example: echo hello | iggy-gateway-kafka produce --topic greetings\n\n"
+        "Reader properties: parse.key, parse.headers and ignore.error (true or false); key.separator,\n"
+        "headers.delimiter, headers.separator, headers.key.separator, null.marker and line.separator.\n"
+        "The input is text: UTF-8, or UTF-16 with a byte order mark. With line.separator, any bytes pass\n"
+        "unchanged; with an empty one, the whole input is one record.\n",
     .options =
         {
 #include "cli/admin/options/produce.def"

@@ -1,4 +1,3 @@
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -9,9 +8,8 @@
 #include "cli/client/option_values.h"
 #include "properties/syntax.h"
 
-#define FILE_BYTES_MAX (1 << 20)
-#define KEY_LETTERS    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-$"
-#define FOR_USERS      ". Manage users and their passwords with iggy-gateway-kafka users"
+#define KEY_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-$"
+#define FOR_USERS   ". Manage users and their passwords with iggy-gateway-kafka users"
 
 enum { EDIT_SET, EDIT_DELETE };
 enum { SOURCE_TOPIC = 1, SOURCE_BROKER, SOURCE_ALL_BROKERS, SOURCE_GROUP = 8 };
@@ -135,18 +133,12 @@ static struct config_entity entity_of(struct admin_tool *t) {
 }
 
 static struct setting_list settings_of_file(struct admin_tool *t, const char *path) {
-    char *text = NEEDED_ARRAY(&t->arena, char, FILE_BYTES_MAX + 1);
-    FILE *file = fopen(path, "re");
-    const size_t len = file ? fread(text, 1, FILE_BYTES_MAX + 1, file) : 0;
-    const char *problem = !file || ferror(file)  ? strerror(errno)
-                          : len > FILE_BYTES_MAX ? "it is larger than 1 MiB"
-                                                 : NULL;
-    if (file)
-        fclose(file);
+    struct str text;
+    const char *problem = properties_file_read(&t->arena, path, &text);
 
     struct setting_list settings = {0};
     if (!problem)
-        problem = properties_parse(&t->arena, (struct str){text, (int32_t)len}, &settings);
+        problem = properties_parse(&t->arena, text, &settings);
     if (problem)
         tool_refuse(t, TOOL_TEXT(t, "--add-config-file %s: %s", path, problem));
     return settings;

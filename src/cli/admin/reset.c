@@ -1,15 +1,13 @@
 #include "cli/admin/reset.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/text_file.h"
 #include "cli/admin/group_requests.h"
 #include "cli/admin/values.h"
 #include "cli/client/option_values.h"
-
-#define PLAN_LINE_BYTES 70000 /* the longest name of a group, quoted, and the other fields */
 
 struct plan_line {
     struct plan_line *next;
@@ -25,18 +23,22 @@ struct offset_reset {
 /* ---- options ---- */
 
 static struct plan_line *read_plan(struct admin_tool *t, const char *path) {
-    FILE *file = fopen(path, "re");
-    if (!file)
-        tool_refuse(t, TOOL_TEXT(t, "--from-file %s: %s", path, strerror(errno)));
+    char *text;
+    const char *why;
+    if (text_file_read(path, &text, &why))
+        tool_refuse(t, TOOL_TEXT(t, "--from-file %s: %s", path, why));
 
     struct plan_line *first = NULL, **end = &first;
-    char *line = NEEDED_ARRAY(&t->arena, char, PLAN_LINE_BYTES);
-    for (int number = 1; fgets(line, PLAN_LINE_BYTES, file); number++) {
-        if (line[0] == '\r' || line[0] == '\n')
+    char *rest = TOOL_TEXT(t, "%s", text);
+    text_free(text);
+    for (int number = 1; rest; number++) {
+        char *line = strsep(&rest, "\n");
+        line += str_begins_with(str_of(line), STR(TEXT_MARK)) ? strlen(TEXT_MARK) : 0;
+        if (!line[0])
             continue;
 
         *end = NEEDED_ARRAY(&t->arena, struct plan_line, 1);
-        if (!admin_parse_plan_line(TOOL_TEXT(t, "%s", line), &(*end)->planned) ||
+        if (!admin_parse_plan_line(line, &(*end)->planned) ||
             (!(*end)->planned.group && t->args.values[ARG_GROUP].count != 1))
             tool_refuse(t,
                         TOOL_TEXT(t,
@@ -45,10 +47,6 @@ static struct plan_line *read_plan(struct admin_tool *t, const char *path) {
                                   number, path));
         end = &(*end)->next;
     }
-
-    if (ferror(file))
-        tool_refuse(t, TOOL_TEXT(t, "--from-file %s: %s", path, strerror(errno)));
-    fclose(file);
     return first;
 }
 

@@ -53,7 +53,8 @@ static struct str library_features(struct arena *a) {
 }
 
 /* The path may name a pipe. */
-static const char *read_file(struct client_file *f, const char *path, size_t bytes_max, struct str *out) {
+static const char *read_store(struct client_file *f, const char *path, struct str *out) {
+    const size_t bytes_max = CERT_STORE_BYTES_MAX;
     FILE *file = fopen(path, "re");
     if (!file)
         return TEXT(f, "%s", strerror(errno));
@@ -130,7 +131,7 @@ static bool is_left_out(const struct client_file *f, struct str key) {
 
 static const char *give_store_file(struct client_file *f, const char *path, bool is_key_store) {
     struct str content = {0};
-    const char *problem = read_file(f, path, CERT_STORE_BYTES_MAX, &content);
+    const char *problem = read_store(f, path, &content);
     return problem ? problem : give_store(f, path, content, is_key_store);
 }
 
@@ -177,7 +178,7 @@ static const char *read_settings(struct client_file *f, const char *path) {
     const struct properties_context context = {library_features(f->arena), variable, f->side->overrides};
     struct client_properties properties;
     struct str text = STR("");
-    const char *problem = path ? read_file(f, path, PROPERTIES_BYTES_MAX, &text) : NULL;
+    const char *problem = path ? properties_file_read(f->arena, path, &text) : NULL;
     if (!problem)
         problem = properties_read(f->arena, &context, text, &properties);
     if (problem)

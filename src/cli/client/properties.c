@@ -298,9 +298,6 @@ static struct setting_list with_overrides(struct arena *a, struct setting_list a
 
 const char *properties_read(struct arena *a, const struct properties_context *context, struct str text,
                             struct client_properties *out) {
-    if (text.len > PROPERTIES_BYTES_MAX || memchr(text.ptr, '\0', (size_t)text.len))
-        return "it is not a text file in UTF-8 of at most 1 MiB";
-
     struct setting_list all = {0};
     const char *problem = properties_parse(a, text, &all);
     all = with_overrides(a, all, context->overrides);

@@ -4,8 +4,6 @@
 
 #include "properties/syntax.h"
 
-#define PROPERTIES_BYTES_MAX (1 << 20)
-
 /* What the result depends on besides the file. */
 struct properties_context {
     struct str features; /* builtin.features of the loaded librdkafka */
@@ -29,6 +27,7 @@ struct client_properties {
  * Takes the keys for the connection, the login and TLS. Keys of producers and consumers are left out,
  * because they could break the copy's guarantees. The location, password and type of ssl.truststore and
  * ssl.keystore keep their names: the caller opens these stores.
+ * text: as from properties_file_read.
  * Returns NULL, or what to change in the file. Of a value, that text has at most the name of a variable.
  */
 MUST_USE const char *properties_read(struct arena *a, const struct properties_context *context,

@@ -92,7 +92,6 @@ TEST(a_file_is_read_as_editors_save_it) {
          "client.id=a|ssl.ca.location=b|"},
         {"client.id=a\rssl.ca.location=b\r", "client.id=a|ssl.ca.location=b|"},
         {"client.id=gr\xc3\xbcn", "client.id=gr\xc3\xbcn|"},
-        {"client.id=gr\xfcn", "client.id=gr\xc3\xbcn|"},
     };
     check_read(rows, COUNT_OF(rows));
 }
@@ -157,7 +156,6 @@ TEST(a_refusal_says_what_to_change_and_has_no_value) {
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++)
         check_refused(str_of(rows[i].text), rows[i].expected);
-    check_refused(STR("\xff\xfek\0=\0v\0"), "UTF-8");
 }
 
 TEST(variables_are_replaced_once_and_before_the_jaas_entry_is_read) {
@@ -230,14 +228,8 @@ TEST(the_advice_for_a_login_follows_the_features_of_the_library) {
     }
 }
 
-TEST(size_and_keys_have_limits) {
+TEST(the_keys_have_a_limit) {
     static char text[PROPERTIES_BYTES_MAX + 1];
-    bool is_refused = true;
-    memset(text, '\xe9', sizeof text);
-    outcome((struct str){text, PROPERTIES_BYTES_MAX}, &is_refused);
-    CHECK(!is_refused);
-    check_refused((struct str){text, PROPERTIES_BYTES_MAX + 1}, "1 MiB");
-
     int len = 0;
     for (int i = 0; i <= PROPERTIES_COUNT_MAX; i++)
         len += snprintf(text + len, sizeof text - (size_t)len, "k%d\n", i);

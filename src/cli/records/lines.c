@@ -1,14 +1,17 @@
 #include "cli/records/lines.h"
 
 #include "base/mem.h"
+#include "base/text_file.h"
+
+#define MARK_BYTES ((int32_t)sizeof TEXT_MARK - 1)
 
 /* ---- lines ---- */
 
 char *line_input_room(struct line_input *in) {
     assert(in->begin <= in->searched && in->searched <= in->end);
 
-    /* The byte beyond the limit can be a CR. */
-    if (in->searched - in->begin > in->line_bytes_max + 1) {
+    /* A byte order mark does not count. */
+    if (in->searched - in->begin > in->line_bytes_max + MARK_BYTES) {
         in->is_too_long = true;
         in->begin = in->searched;
     }
@@ -19,7 +22,7 @@ char *line_input_room(struct line_input *in) {
         in->searched -= in->begin;
         in->begin = 0;
     }
-    return MEM_RESERVE(in->buffer, in->room, in->end + LINE_READ_BYTES) ? in->buffer + in->end : NULL;
+    return MEM_RESERVE(in->buffer, in->room, in->end + LINE_ROOM_BYTES) ? in->buffer + in->end : NULL;
 }
 
 enum line_outcome line_input_next(struct line_input *in, bool is_at_end, struct str *out) {
@@ -36,13 +39,13 @@ enum line_outcome line_input_next(struct line_input *in, bool is_at_end, struct 
         in->searched = searched > in->begin ? searched : in->begin;
         return LINE_NONE;
     }
-    if (in->has_ended || (!found && in->begin == in->end && !in->is_too_long && separator.len > 0))
-        return LINE_NONE;
 
     const int32_t line_end = found ? (int32_t)(found - in->buffer) : in->end;
     struct str line = {in->buffer + in->begin, line_end - in->begin};
-    if (in->separator.len < 0 && line.len > 0 && line.ptr[line.len - 1] == '\r')
-        line.len--;
+    if (in->separator.len < 0 && str_begins_with(line, STR(TEXT_MARK)))
+        line = (struct str){line.ptr + MARK_BYTES, line.len - MARK_BYTES};
+    if (in->has_ended || (!found && line.len == 0 && !in->is_too_long && separator.len > 0))
+        return LINE_NONE;
 
     const bool is_too_long = in->is_too_long || line.len > in->line_bytes_max;
     in->begin = in->searched = found ? line_end + separator.len : line_end;

@@ -4,11 +4,14 @@
 
 #include "base/base.h"
 
-#define LINE_READ_BYTES 65536
+#define LINE_ROOM_BYTES (128 << 10)
 
 /* The caller sets the first two members, and zeroes the others. */
 struct line_input {
-    /* Null: LF, and one CR at the end of a line is removed. Empty: the whole input is one line. Borrowed. */
+    /*
+     * Null: the input is decoded text, in which a byte order mark can begin any line, as after cat of several
+     * files. Empty: the whole input is one line. Borrowed.
+     */
     struct str separator;
     int32_t line_bytes_max; /* at most 10^9 */
 
@@ -25,7 +28,7 @@ enum line_outcome {
     LINE_TOO_LONG, /* a line of more than line_bytes_max was skipped */
 };
 
-/* Room for LINE_READ_BYTES, after LINE_NONE. The caller adds what it has filled to `end`. NULL: no memory. */
+/* Room for LINE_ROOM_BYTES, after LINE_NONE. The caller adds what it has filled to `end`. NULL: no memory. */
 char *line_input_room(struct line_input *in);
 
 /* is_at_end: no more input follows, so the last line needs no separator. */

@@ -5,27 +5,41 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/text_file.h"
 #include "cli/records/lines.h"
 #include "cli/records/record_client.h"
 #include "cli/records/records.h"
 
-#define REQUEST_BYTES   1048576 /* Java's max.request.size */
-#define BUFFER_BYTES    (32 << 20)
-#define BATCH_BYTES     1000000
-#define DELIVERY_MS     60000
-#define PENDING_MAX     1024
-#define BUCKETS_COUNT   64
-#define IN_FLIGHT_MAX   5
-#define SILENT_MS       2000 /* of the wait for the topic, before a note */
-#define TOPIC_PAUSE_US  20000
-#define STICKY_LINES    1000 /* of those without a key, that go to one partition */
-#define NAMED_LINES_MAX 10   /* further lines that fail are only counted */
+#define REQUEST_BYTES    1048576 /* Java's max.request.size */
+#define BUFFER_BYTES     (32 << 20)
+#define BATCH_BYTES      1000000
+#define JAVA_BATCH_BYTES 16384
+#define LIMIT_WAIT_MS    5000 /* for the topic's max.message.bytes */
+#define READ_BYTES       (LINE_ROOM_BYTES / TEXT_GROWTH_MAX)
+#define DELIVERY_MS      60000
+#define PENDING_MAX      1024
+#define BUCKETS_COUNT    64
+#define IN_FLIGHT_MAX    5
+#define SILENT_MS        2000 /* of the wait for the topic, before a note */
+#define TOPIC_PAUSE_US   20000
+#define STICKY_LINES     1000 /* of those without a key, that go to one partition */
+#define NAMED_LINES_MAX  10   /* further lines that fail are only counted */
+
+/* Bytes of the standard input, before they are decoded. */
+struct raw_input {
+    struct text_decoder decoder;
+    uint8_t bytes[READ_BYTES];
+    int32_t len; /* between two reads, that of an incomplete character */
+};
 
 struct produce_tool {
     struct record_client client; /* first: it is the opaque of the callbacks */
+    rd_kafka_conf_t *spare_conf; /* for a producer with smaller batches; NULL from the first record */
+    struct raw_input raw;
     struct line_input input;
     struct line_form form;
     rd_kafka_topic_t *topic; /* from the first record */
@@ -181,8 +195,8 @@ static void fail_line(struct produce_tool *p, int64_t number, rd_kafka_resp_err_
         report_error(
             "line %" PRId64 " is not stored: %s. %s", number, reason,
             error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE
-                ? "Check the property max.request.size, and that the record and --batch-size fit "
-                  "into the topic's max.message.bytes"
+                ? "Check the property max.request.size, and that the record fits into the topic's "
+                  "max.message.bytes. If the user lacks DescribeConfigs there, --batch-size must fit too"
             : error == RD_KAFKA_RESP_ERR_INVALID_RECORD
                 ? "A compacted topic needs a key in each record"
                 : record_client_advice(&p->client, error, "Check the broker's log, and send it again"));
@@ -196,7 +210,7 @@ static void on_delivery(rd_kafka_t *, const rd_kafka_message_t *message, void *o
 }
 
 /* As in Kafka's tool, only a record creates the topic. */
-static void open_topic(struct produce_tool *p) {
+static void wait_for_topic(struct produce_tool *p) {
     struct record_client *c = &p->client;
     const char *name = c->tool.args.value[ARG_PRODUCE_TOPIC];
     const int64_t begin_ms = clock_ms();
@@ -217,6 +231,60 @@ static void open_topic(struct produce_tool *p) {
                         name, rd_kafka_err2str(error));
         usleep(clock_ms() - begin_ms < SILENT_MS ? TOPIC_PAUSE_US : RECORD_POLL_MS * 1000);
     }
+}
+
+/* The topic's max.message.bytes, which can be the broker's default. 0: the broker does not show it. */
+static int64_t topic_limit_bytes(struct produce_tool *p) {
+    rd_kafka_t *kafka = p->client.kafka;
+    struct admin_call call = {kafka, rd_kafka_AdminOptions_new(kafka, RD_KAFKA_ADMIN_OP_ANY),
+                              rd_kafka_queue_new(kafka), NULL, LIMIT_WAIT_MS};
+    rd_kafka_AdminOptions_set_request_timeout(call.options, LIMIT_WAIT_MS, NULL, 0);
+    rd_kafka_ConfigResource_t *topic =
+        needed(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, rd_kafka_topic_name(p->topic)));
+    rd_kafka_DescribeConfigs(kafka, &topic, 1, call.options, call.queue);
+
+    size_t count = 0;
+    const rd_kafka_ConfigResource_t **results =
+        admin_call_wait(&call) ? NULL : rd_kafka_DescribeConfigs_result_resources(call.result, &count);
+    const char *text = count > 0 ? broker_setting(results[0], "max.message.bytes") : NULL;
+    const int64_t limit_bytes = text ? strtoll(text, NULL, 10) : 0;
+
+    admin_call_release(&call);
+    rd_kafka_ConfigResource_destroy(topic);
+    return limit_bytes;
+}
+
+/*
+ * The library does not split a batch that is too large, and a producer's batch.size cannot change. The limit
+ * is known only when the topic exists, so a lower one replaces the producer before it has any record.
+ */
+static void open_topic(struct produce_tool *p) {
+    struct record_client *c = &p->client;
+    assert(p->spare_conf && p->pending_count == 0);
+    wait_for_topic(p);
+
+    /* A batch can grow a little if the broker compresses it. */
+    const int64_t limit_bytes = topic_limit_bytes(p);
+    const int64_t batch_bytes = limit_bytes > 0 ? limit_bytes - limit_bytes / 32
+                                                : record_client_number(c, "batch.size", JAVA_BATCH_BYTES);
+    c->conf = p->spare_conf;
+    p->spare_conf = NULL;
+    if (batch_bytes >= conf_number(c, "batch.size")) {
+        rd_kafka_conf_destroy(c->conf);
+        c->conf = NULL;
+        return;
+    }
+
+    rd_kafka_topic_destroy(p->topic);
+    rd_kafka_destroy(c->kafka);
+    set_number(c, "batch.size", batch_bytes, INT32_MAX);
+
+    char reason[SIDE_REASON_BYTES];
+    c->kafka = rd_kafka_new(RD_KAFKA_PRODUCER, c->conf, reason, sizeof reason);
+    if (!c->kafka)
+        report_fatal("nothing is sent, because the producer cannot start: %s", reason);
+    c->conf = NULL;
+    wait_for_topic(p);
 }
 
 static void *pointer_of(struct str part) {
@@ -342,9 +410,6 @@ static bool send_lines(struct produce_tool *p, bool is_at_end) {
 
     for (enum line_outcome outcome; (outcome = line_input_next(&p->input, is_at_end, &line)) != LINE_NONE;) {
         p->lines_count++;
-        if (p->lines_count == 1 && outcome != LINE_TOO_LONG && str_begins_with(line, STR("\xef\xbb\xbf")))
-            report_note("the input begins with a byte order mark, which becomes part of the first record");
-
         if (outcome == LINE_TOO_LONG)
             fail_line(p, p->lines_count, RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, false);
         else if (!send_line(p, line))
@@ -361,9 +426,57 @@ static bool send_lines(struct produce_tool *p, bool is_at_end) {
     return !is_at_end && !rd_kafka_fatal_error(p->client.kafka, NULL, 0);
 }
 
+/* ---- the input ---- */
+
+/*
+ * Takes read_len more bytes in raw->bytes, and writes their text to out, which has LINE_ROOM_BYTES.
+ * Returns its length. -1: the input is not text, and the error is printed.
+ */
+static int32_t decode(struct produce_tool *p, struct raw_input *raw, int32_t read_len, bool is_last,
+                      char *out) {
+    struct bytes rest = {raw->bytes, raw->len + read_len};
+    int32_t len = 0;
+    const char *problem = text_decoder_take(&raw->decoder, &rest, is_last, out, &len);
+    if (!problem) {
+        memmove(raw->bytes, rest.ptr, (size_t)rest.len);
+        raw->len = rest.len;
+        return len;
+    }
+
+    struct admin_tool *t = &p->client.tool;
+    report_error("line %" PRId64 " of the input: %s. %s. To send any bytes unchanged, give --reader-property "
+                 "line.separator=$'\\n'",
+                 raw->decoder.lines_count + 1, problem,
+                 p->lines_count == 0
+                     ? "Nothing is sent"
+                     : TOOL_TEXT(t, "Only the lines up to %" PRId64 " are sent", p->lines_count));
+    t->has_failed = true;
+    return -1;
+}
+
+/* A file can be read twice, so a fault in it is found before any line is sent. False: it is printed. */
+static bool check_file(struct produce_tool *p) {
+    static struct raw_input raw;
+    struct stat file;
+    off_t at = lseek(STDIN_FILENO, 0, SEEK_CUR);
+    if (p->input.separator.len >= 0 || at < 0 || fstat(STDIN_FILENO, &file) != 0 || !S_ISREG(file.st_mode))
+        return true;
+
+    /* send_input reports a read that fails. */
+    char *unused = needed(line_input_room(&p->input));
+    for (ssize_t len;
+         (len = pread(STDIN_FILENO, raw.bytes + raw.len, (size_t)(READ_BYTES - raw.len), at)) >= 0; at += len)
+        if (decode(p, &raw, (int32_t)len, len == 0, unused) < 0 || len == 0)
+            break;
+
+    text_decoder_release(&raw.decoder);
+    return !p->client.tool.has_failed;
+}
+
 /* Until the input ends, a line cannot be parsed, or a signal comes. */
 static void send_input(struct produce_tool *p) {
     const bool has_prompt = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
+    const bool is_text = p->input.separator.len < 0;
     int64_t prompted_count = -1;
 
     while (!record_stop_signal) {
@@ -376,7 +489,9 @@ static void send_input(struct produce_tool *p) {
         if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, RECORD_POLL_MS) <= 0)
             continue;
 
-        const ssize_t len = read(STDIN_FILENO, needed(line_input_room(&p->input)), LINE_READ_BYTES);
+        char *room = needed(line_input_room(&p->input));
+        const ssize_t len = read(STDIN_FILENO, is_text ? (char *)p->raw.bytes + p->raw.len : room,
+                                 (size_t)(READ_BYTES - p->raw.len));
         if (len < 0 && (errno == EINTR || errno == EAGAIN))
             continue;
         if (len < 0) {
@@ -387,8 +502,13 @@ static void send_input(struct produce_tool *p) {
         }
 
         /* Ctrl-C also ends the writer of a pipe, perhaps in the middle of a line. */
-        p->input.end += (int32_t)len;
-        if (!send_lines(p, len == 0 && !record_stop_signal))
+        const bool is_at_end = len == 0 && !record_stop_signal;
+        const int32_t added = is_text ? decode(p, &p->raw, (int32_t)len, is_at_end, room) : (int32_t)len;
+        if (added < 0)
+            return;
+
+        p->input.end += added;
+        if (!send_lines(p, is_at_end))
             return;
     }
 }
@@ -402,6 +522,10 @@ int produce_tool_run(char **words) {
     read_form(&p);
     configure(&p);
     rd_kafka_conf_set_dr_msg_cb(p.client.conf, on_delivery);
+    if (!check_file(&p))
+        return 1;
+
+    p.spare_conf = rd_kafka_conf_dup(p.client.conf);
     record_client_start(&p.client);
 
     send_input(&p);
@@ -419,6 +543,7 @@ int produce_tool_run(char **words) {
     if (p.failed_count > 0 && p.client.tool.side.refuses_login)
         side_report_failure(&p.client.tool.side);
 
+    text_decoder_release(&p.raw.decoder);
     line_input_release(&p.input);
     return record_client_exit_code(&p.client);
 }

@@ -90,7 +90,8 @@ static enum status read_file(const char *path, char **out) {
         return errno == ENOENT || errno == ENOTDIR ? ST_NOT_FOUND : errno == EACCES ? ST_DENIED : ST_INVALID;
 
     const char *why;
-    return S_ISREG(file.st_mode) && file.st_size > 0 ? text_file_read(path, out, &why) : ST_NOT_FOUND;
+    return S_ISREG(file.st_mode) && file.st_size > 0 ? text_file_read_as(path, TEXT_PROPERTIES, out, &why)
+                                                     : ST_NOT_FOUND;
 }
 
 static bool is_own_host(const char *host) {
