@@ -153,6 +153,17 @@ int32_t partition_segments_up_to(const struct partition *p, int64_t offset);
 /* With lock: the segment with the offset, also if the offset comes next. NULL: before the first segment. */
 struct segment *partition_segment_at(const struct partition *p, int64_t offset);
 
+/* ---- partition_search.c; these block ---- */
+
+/* Whether it is known without a read that the segment, whose times are known, has only Kafka batches. */
+bool partition_has_only_kafka(struct partition *p, struct segment *s);
+
+/* The offset after the segment's last Iggy batch; 0: none. May read all headers once. As segment_use. */
+MUST_USE enum status partition_iggy_end(struct partition *p, struct segment *s, int64_t *out);
+
+/* Whether a Kafka batch of the segment has at least this timestamp. True also if that cannot be read. */
+bool partition_has_kafka_since(struct partition *p, struct segment *s, int64_t timestamp_ms);
+
 /* recover.c: read the folder and check the end of the log. Under open_lock. After an error the caller drops the segments and epochs. */
 MUST_USE enum status partition_recover(struct partition *p);
 

@@ -160,30 +160,66 @@ static enum status survey(struct partition *p, struct segment *s, int64_t to, in
     return st;
 }
 
-/* As search_headers, but only where the segment has batches of the format. */
-static enum status search_format(struct partition *p, struct segment *s, struct time_search *q) {
-    const int64_t end = atomic_load(&s->end_offset), to = MIN(q->to, end);
+/* The offset before which the formats of the segment's batches are known. */
+static int64_t formats_known_end(struct partition *p, struct segment *s) {
     const int64_t marked_end = atomic_load(&s->marked_kafka_end);
     pthread_mutex_lock(&p->lock);
     if (marked_end > s->base_offset)
         segment_note_format(s, STORE_FORMAT_KAFKA, s->base_offset, marked_end);
-    const bool is_known = s->formats.known_end >= to;
+    const int64_t known_end = s->formats.known_end;
     pthread_mutex_unlock(&p->lock);
+    return known_end;
+}
 
-    enum status st = is_known ? ST_OK : survey(p, s, to, &q->surveyed_bytes);
+static struct format_span span_of(struct partition *p, const struct segment *s, uint8_t format) {
+    pthread_mutex_lock(&p->lock);
+    const struct format_span span = s->formats.spans[format == STORE_FORMAT_IGGY];
+    pthread_mutex_unlock(&p->lock);
+    return span;
+}
+
+/* As search_headers, but only where the segment has batches of the format. */
+static enum status search_format(struct partition *p, struct segment *s, struct time_search *q) {
+    const int64_t end = atomic_load(&s->end_offset), to = MIN(q->to, end);
+    enum status st = formats_known_end(p, s) >= to ? ST_OK : survey(p, s, to, &q->surveyed_bytes);
     if (st) /* the search reports a failure, unless it lies before the offsets that are searched */
         return st == ST_AGAIN ? st : search_headers(p, s, q);
 
-    pthread_mutex_lock(&p->lock);
-    const struct format_span span = s->formats.spans[q->format == STORE_FORMAT_IGGY];
-    pthread_mutex_unlock(&p->lock);
-
+    const struct format_span span = span_of(p, s, q->format);
     struct time_search within = *q;
     within.from = MAX(q->from, span.first);
     within.to = MIN(to, span.end);
     st = within.from < within.to ? search_headers(p, s, &within) : ST_NOT_FOUND;
     q->offset = within.offset;
     return st;
+}
+
+bool partition_has_only_kafka(struct partition *p, struct segment *s) {
+    const int64_t end = atomic_load(&s->end_offset);
+    return formats_known_end(p, s) >= end && span_of(p, s, STORE_FORMAT_IGGY).end == 0;
+}
+
+enum status partition_iggy_end(struct partition *p, struct segment *s, int64_t *out) {
+    const int64_t end = atomic_load(&s->end_offset);
+    enum status st = formats_known_end(p, s) >= end ? ST_OK : ST_AGAIN;
+    while (st == ST_AGAIN)
+        st = survey(p, s, end, &(int64_t){0});
+
+    if (!st)
+        *out = span_of(p, s, STORE_FORMAT_IGGY).end;
+    return st;
+}
+
+bool partition_has_kafka_since(struct partition *p, struct segment *s, int64_t timestamp_ms) {
+    enum status st = ST_AGAIN;
+    while (st == ST_AGAIN) {
+        struct time_search q = {.from = s->base_offset,
+                                .to = INT64_MAX,
+                                .timestamp_ms = timestamp_ms,
+                                .format = STORE_FORMAT_KAFKA};
+        st = search_format(p, s, &q);
+    }
+    return st != ST_NOT_FOUND;
 }
 
 /* The greatest timestamp of a segment that begins after `from` is known without reading it. */

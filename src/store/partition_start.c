@@ -94,16 +94,42 @@ static enum status age_timestamp_of(struct partition *p, struct segment *s, int6
     return st;
 }
 
-/* Whether the segment's last append is too recent. One far in the future only shows a wrong clock of the host. */
+/* A time far in the future only shows a wrong clock of the host. */
+static bool is_recent(int64_t wall_ms, const struct store_retention *keep, int64_t now_wall_ms) {
+    return wall_ms >= now_wall_ms - keep->ms && wall_ms - now_wall_ms <= keep->ms;
+}
+
+static bool has_recent_write(const struct segment *s, const struct store_retention *keep,
+                             int64_t now_wall_ms) {
+    int64_t ms = 0;
+    const enum status st = segment_written_ms(s, &ms);
+    return st ? st != ST_NOT_FOUND : is_recent(ms, keep, now_wall_ms);
+}
+
+/*
+ * Whether the segment's last Iggy batch was appended too recently. The file's time spares an old segment the
+ * search for that batch. A copy can have too early a time, so the last batch of all is asked first.
+ */
 static bool has_recent_append(struct partition *p, struct segment *s, const struct store_retention *keep,
                               int64_t now_wall_ms) {
-    int64_t ms = 0;
-    if (keep->appended_ms(p, atomic_load(&s->end_offset) - 1, &ms)) {
-        const enum status st = segment_written_ms(s, &ms);
-        if (st)
-            return st != ST_NOT_FOUND;
+    int64_t ms = 0, end = atomic_load(&s->end_offset);
+    enum status st = keep->appended_ms(p, end - 1, &ms);
+
+    if (st == ST_NOT_FOUND && has_recent_write(s, keep, now_wall_ms)) {
+        st = partition_iggy_end(p, s, &end);
+        if (!st && end <= atomic_load(&p->start))
+            return false;
+        if (!st)
+            st = keep->appended_ms(p, end - 1, &ms);
     }
-    return ms >= now_wall_ms - keep->ms && ms - now_wall_ms <= keep->ms;
+    return st ? has_recent_write(s, keep, now_wall_ms) : is_recent(ms, keep, now_wall_ms);
+}
+
+/* Whether only the origin times of Iggy batches, from a clock that was ahead, make the segment look recent. */
+static bool only_looks_recent(struct partition *p, struct segment *s, int64_t expired_wall_ms) {
+    int64_t ms = 0;
+    return !segment_written_ms(s, &ms) && ms < expired_wall_ms &&
+           !partition_has_kafka_since(p, s, expired_wall_ms);
 }
 
 /* rest_bytes: of the later segments; -1: the segment is the active one, which a size never deletes. */
@@ -116,8 +142,13 @@ static enum status has_expired(struct partition *p, struct segment *s, int64_t r
         return ST_OK;
 
     const enum status st = age_timestamp_of(p, s, &ms);
-    *out = !st && ms < now_wall_ms - keep->ms &&
-           !(keep->appended_ms && has_recent_append(p, s, keep, now_wall_ms));
+    const int64_t expired_wall_ms = now_wall_ms - keep->ms;
+    *out = !st && ms < expired_wall_ms;
+
+    /* Iggy batches expire by their append (L-35). */
+    if (!st && keep->appended_ms && !partition_has_only_kafka(p, s))
+        *out =
+            (*out || only_looks_recent(p, s, expired_wall_ms)) && !has_recent_append(p, s, keep, now_wall_ms);
     return st;
 }
 
@@ -147,11 +178,20 @@ static enum status drop_expired(struct partition *p, const struct store_retentio
 /* Seal the active segment if it has expired, or if it is too old. */
 static enum status seal_if_due(struct partition *p, const struct store_retention *keep, int64_t now_wall_ms) {
     enum status st = ST_OK;
+    bool expired = false;
+
+    /* This may read the segment, so appends go on meanwhile. */
+    const int64_t end = atomic_load(&p->end);
+    struct segment *last =
+        end > partition_active_start(p) ? nth_segment(p, partition_segments_count(p) - 1) : NULL;
+    if (last)
+        (void)has_expired(p, last, -1, keep, now_wall_ms, &expired);
+    segment_unref(last);
+
     pthread_mutex_lock(&p->write_lock);
     if (!atomic_load(&p->deleted) && !atomic_load(&p->closed) && p->active && p->marks.written.position > 0) {
-        bool expired = false;
+        expired = expired && end == atomic_load(&p->end);
         partition_correct_age(p, p->env->settings.now_wall_ms());
-        (void)has_expired(p, p->active, -1, keep, now_wall_ms, &expired);
 
         struct reserve_use use = {.reserve = &p->env->reserve,
                                   .share = expired ? RESERVE_MOST : RESERVE_HALF};

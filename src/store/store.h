@@ -484,12 +484,13 @@ int64_t partition_written_since(struct partition *p, int64_t wall_ms, int64_t cr
 
 /* Negative: not limited. */
 struct store_retention {
-    int64_t ms;    /* delete segments whose greatest timestamp is older */
+    int64_t ms;    /* delete segments whose records are all older */
     int64_t bytes; /* delete the oldest sealed segments while the others have at least this size */
 
     /*
-     * Optional: when the batch with this offset was appended, by the wall clock. That time of a segment's last
-     * batch must then be older too. It may read the partition. After an error, the file's time counts.
+     * Optional: when the Iggy batch with this offset was appended, by the wall clock. Iggy batches then have the
+     * age of their append, and not that of their timestamp. It may read the partition.
+     * ST_NOT_FOUND: the batch is Kafka's. After another error, the file's time counts.
      */
     enum status (*appended_ms)(struct partition *p, int64_t offset, int64_t *out);
 };

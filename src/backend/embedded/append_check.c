@@ -162,7 +162,7 @@ static enum status check_kafka(const struct partition_writer *w, struct append_i
 }
 
 /* The caller has checked the Iggy batch already. */
-static enum status check_iggy(const struct partition_writer *w, struct append_item *item) {
+static enum status check_iggy(struct append_item *item) {
     struct any_batch b;
     struct message_map map = {0};
     enum status st = any_batch_read(item->part->records, STORE_FORMAT_IGGY, &b);
@@ -174,16 +174,11 @@ static enum status check_iggy(const struct partition_writer *w, struct append_it
     item->append_us = b.iggy.base_timestamp_us = (uint64_t)clock_wall_us();
     st = message_map_max_time(&map, &b.iggy, &item->max_timestamp);
     message_map_release(&map);
-
-    /* An origin time in the future must not delay the expiry (L-35). */
-    const int64_t append_ms = (int64_t)(item->append_us / 1000);
-    if (!st && item->max_timestamp > append_ms && !topic_is_kafkas(w->backend, item->topic))
-        item->max_timestamp = append_ms;
     return st;
 }
 
 enum status append_item_check(const struct partition_writer *w, struct append_item *item) {
     if (clock_ms() >= item->call->append->deadline_ms)
         return ST_TIMED_OUT; /* D1-3 */
-    return item_format(item) == STORE_FORMAT_IGGY ? check_iggy(w, item) : check_kafka(w, item);
+    return item_format(item) == STORE_FORMAT_IGGY ? check_iggy(item) : check_kafka(w, item);
 }

@@ -151,7 +151,9 @@ enum status append_time_find(struct embedded *b, const struct topic *t, struct p
 enum status append_time_at(struct partition *p, int64_t offset, int64_t *wall_ms_out) {
     struct timed_batch b;
     const enum status st = timed_batch_at(p, offset, &b);
-    if (!st)
-        *wall_ms_out = (int64_t)(b.wall_us / 1000);
-    return st;
+    if (st || b.is_kafka)
+        return st ? st : ST_NOT_FOUND;
+
+    *wall_ms_out = (int64_t)(b.wall_us / 1000);
+    return ST_OK;
 }

@@ -18,6 +18,6 @@ struct embedded;
 MUST_USE enum status append_time_find(struct embedded *b, const struct topic *t, struct partition *p,
                                       int64_t deadline_ms, struct backend_offset_part *part);
 
-/* The time of the batch with this offset, for store_retention.appended_ms. Statuses as partition_read. */
+/* store_retention.appended_ms. Other statuses as partition_read. */
 MUST_USE enum status append_time_at(struct partition *p, int64_t offset, int64_t *wall_ms_out);
 #endif

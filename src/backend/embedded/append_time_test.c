@@ -171,17 +171,32 @@ static bool is_kept(struct rig *rig, int64_t later_ms) {
     return has_messages;
 }
 
-/* The batches are written in Kafka's stream, so they are stored as 0.7.0 stored them in every stream. */
-TEST(a_stored_batch_expires_when_both_its_origin_time_and_its_append_are_old) {
+TEST(an_iggy_batch_expires_by_its_append_and_a_kafka_batch_after_it_by_its_timestamp) {
     static const struct {
-        int64_t origin_ms, kept_ms, gone_ms;
-    } rows[] = {{-48 * HOUR_MS, HOUR_MS / 2, 2 * HOUR_MS}, {48 * HOUR_MS, 48 * HOUR_MS, 50 * HOUR_MS}};
+        int64_t origin_ms, kafka_ms, kept_ms, gone_ms; /* kafka_ms 0: no Kafka batch */
+    } rows[] = {
+        {-48 * HOUR_MS, 0, HOUR_MS / 2, 2 * HOUR_MS},
+        {48 * HOUR_MS, 0, HOUR_MS / 2, 2 * HOUR_MS},
+        {-48 * HOUR_MS, -48 * HOUR_MS, HOUR_MS / 2, 2 * HOUR_MS},
+        {48 * HOUR_MS, -48 * HOUR_MS, HOUR_MS / 2, 2 * HOUR_MS},
+        {48 * HOUR_MS, HOUR_MS * 3 / 4, HOUR_MS * 3 / 2, 2 * HOUR_MS},
+    };
 
-    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+    for (size_t run = 0; run < 2 * COUNT_OF(rows); run++) {
+        const size_t i = run / 2;
+        const char *dir = test_dir();
         struct rig rig;
-        rig_open(&rig, test_dir(), false);
+        rig_open(&rig, dir, false);
         make_topic(&rig, "orders", 1);
         append_messages(&rig, 0, &(uint64_t){(uint64_t)(clock_wall_ms() + rows[i].origin_ms) * 1000}, 1);
+        if (rows[i].kafka_ms)
+            append_records(&rig, "orders", 0, 1, 10, clock_wall_ms() + rows[i].kafka_ms);
+
+        if (run % 2) { /* as in a backup, no index shows the formats */
+            rig_close(&rig);
+            CHECK_EQ(nftw(dir, remove_index, 8, FTW_PHYS), 0);
+            rig_open(&rig, dir, false);
+        }
         rig_stop(&rig);
 
         CHECK(is_kept(&rig, rows[i].kept_ms));

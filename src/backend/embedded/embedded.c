@@ -175,6 +175,8 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     if (!st)
         st = defaults_update(b, NULL, 0);
     if (!st)
+        st = stream_change_settle(b);
+    if (!st)
         st = rules_report_kept(b);
     if (!st)
         st = configured_groups_load(&b->configured_groups, b->store);
@@ -210,7 +212,7 @@ struct uuid embedded_cluster(const struct backend *backend) {
 
 /* ---- in the background ---- */
 
-/* Retention applies only to a topic with "delete" in its policy (D6-13). Iggy's streams count from the append (L-35). */
+/* Retention applies only to a topic with "delete" in its policy (D6-13). Iggy's messages age from their append (L-35). */
 static struct store_retention topic_retention(struct embedded *b, const struct topic *t) {
     const struct topic_rules rules = rules_of_topic(b, t);
     if (!rules.deletes || store_is_paused(b->store))
@@ -218,7 +220,7 @@ static struct store_retention topic_retention(struct embedded *b, const struct t
 
     return (struct store_retention){.ms = rules.retention_ms,
                                     .bytes = rules.retention_bytes,
-                                    .appended_ms = topic_is_kafkas(b, t) ? NULL : append_time_at};
+                                    .appended_ms = append_time_at};
 }
 
 static void partition_upkeep(struct embedded *b, struct topic *t, struct partition *p, void *) {

@@ -7,7 +7,7 @@
 #include "net/budget.h"
 #include "store/store.h"
 
-/* When a batch is synced (docs/internals/STORE.md). */
+/* When a batch is synced (docs/internals/STORE.md). With the first two, readers get only synced batches. */
 enum fsync_policy {
     FSYNC_ACKS,     /* before the response to acks=all */
     FSYNC_ALWAYS,   /* before every response */
@@ -48,6 +48,13 @@ struct str embedded_stream(struct backend *b); /* the name of the stream with Ka
 
 /* What applies to a topic of any stream now: its settings, and the defaults below them. Allowed on a loop. */
 struct topic_rules embedded_topic_rules(struct backend *b, const struct topic *t);
+
+/*
+ * As store_stream_rename. If the stream gets or loses the name of Kafka's stream, its topics first keep the
+ * rules that delete less (L-35). Blocks.
+ */
+MUST_USE enum status embedded_stream_rename(struct backend *b, const struct stream_info *stream,
+                                            struct str name);
 
 /* Start the timers, and open all partitions in the background. After the loops have started. Any thread. */
 void embedded_start(struct backend *b);

@@ -179,6 +179,8 @@ bool disk_is_full(struct embedded *b);
 
 /* What the settings of a topic and the defaults demand now. Any thread; allowed on a loop. */
 struct topic_rules rules_of_topic(struct embedded *b, const struct topic *t);
+/* The same if the topic were in Kafka's stream, or in another one. */
+struct topic_rules rules_in_stream(struct embedded *b, const struct topic *t, bool is_kafkas);
 /* At least 1, and grows when the rules change. Read the version before the rules. */
 uint64_t rules_version(const struct embedded *b, const struct topic *t);
 /* Log the topics that keeps_all excludes from compaction. ST_NO_MEMORY. */
@@ -196,6 +198,14 @@ void defaults_release(struct stored_defaults *d);
 /* Load the defaults, store all changes or none, and apply the result. Blocks. Statuses as store_topic_set. */
 MUST_USE enum status defaults_update(struct embedded *b, const struct backend_change *changes, int32_t count);
 enum status embedded_defaults(struct backend *b, struct arena *a, struct setting_list *out);
+
+/* ---- stream_change.c ---- */
+
+/*
+ * At the start, after defaults_update: if the last run had another stream as Kafka's, the topics of both
+ * streams keep the rules that delete less (L-35). Blocks. Statuses as store_topic_set.
+ */
+MUST_USE enum status stream_change_settle(struct embedded *b);
 
 /* ---- append.c ---- */
 

@@ -48,11 +48,10 @@ static void rule_set(void *rules, const char *key, const char *value) {
     topic_rules_set(rules, str_of(key), str_of(value));
 }
 
-struct topic_rules rules_of_topic(struct embedded *b, const struct topic *t) {
+struct topic_rules rules_in_stream(struct embedded *b, const struct topic *t, bool is_kafkas) {
     struct topic_rules rules = rules_of_options(&b->settings);
 
     /* Kafka clients do not see other streams, so their defaults must not delete records there. */
-    const bool is_kafkas = topic_is_kafkas(b, t);
     pthread_mutex_lock(&b->defaults.lock);
     if (is_kafkas)
         rules = b->defaults.rules;
@@ -61,6 +60,10 @@ struct topic_rules rules_of_topic(struct embedded *b, const struct topic *t) {
 
     topic_settings_each(t, rule_set, &rules);
     return rules;
+}
+
+struct topic_rules rules_of_topic(struct embedded *b, const struct topic *t) {
+    return rules_in_stream(b, t, topic_is_kafkas(b, t));
 }
 
 struct topic_rules embedded_topic_rules(struct backend *b, const struct topic *t) {

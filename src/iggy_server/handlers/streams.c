@@ -156,7 +156,7 @@ static uint32_t stream_rename(struct command *cmd, const struct iggy_identifier 
     if (code || str_equal(str_of(info.name), name))
         return code;
     code = check_rename(cmd, info.id, name);
-    return code ? code : stream_code(store_stream_rename(cmd->server->settings.store, info.id, name));
+    return code ? code : stream_code(embedded_stream_rename(cmd->server->settings.backend, &info, name));
 }
 
 void command_update_stream(struct command *cmd) {

@@ -3,17 +3,19 @@
 import pytest
 
 from tests.server.iggy.plain import MIB, NEXT, Topic, connected, now_us
-from tests.support.asks import commit, commits, connect, setting
+from tests.support.asks import commit, commits, connect, setting, write
+from tests.support.deployment import deployment
 from tests.support.kwire import mktopic
 from tests.support.metrics import metrics
 from tests.support.permissions import error
 from tests.support.wait import wait_until
-from tests.support.wire import consumer
+from tests.support.wire import consumer, ident, name
 
 pytestmark = pytest.mark.build("asan")
 
 DAY_US = 86_400 * 10**6
 NEVER = 2**64 - 1
+UPDATE_STREAM = 129
 SEGMENT = [b"x" * MIB]  # each such batch has its own segment on both servers
 SMALL_SEGMENTS = {"segment_size": MIB, "messages_required_to_save": "1"}
 
@@ -52,11 +54,53 @@ def test_messages_expire_by_their_append_time(client):  # L-35
     assert forwarded.offsets() == [0, 1, 2]
 
 
-def test_in_kafkas_stream_messages_expire_by_their_origin_time(log):  # L-35
+def test_in_kafkas_stream_too_messages_expire_by_their_append_time(log):  # L-35
+    with connected(log) as client, connect(log) as conn:
+        forwarded = Topic(client, "kafka", "forwarded", message_expiry=DAY_US)
+        early = Topic(client, "kafka", "early", message_expiry=1000)
+        forwarded.send([b"x"], origin_us=now_us() - 2 * DAY_US)
+        write(conn, "forwarded", [b"old"], ts=now_us() // 1000 - 2 * DAY_US // 1000)
+        early.send([b"x"], origin_us=now_us() + 2 * DAY_US)
+
+        wait_until(lambda: not early.offsets(), "the expiry of a message from a clock that is ahead")
+        await_retention(client)
+        assert forwarded.offsets() == [0, 1]
+
+
+def test_a_stream_that_becomes_kafkas_keeps_its_messages_and_its_rules(tmp_path):  # L-35
+    settings = {"iggy": True, "RETENTION_CHECK_MS": 100}
+    settings["TOPIC_DEFAULTS"] = "retention.ms=1,retention.bytes=1,cleanup.policy=[compact,delete]"
+    with deployment("embedded", tmp_path, **settings) as log, connected(log) as client:
+        for topic in (Topic(client, "sales", "own", message_expiry=DAY_US), Topic(client, "sales", "usual")):
+            topic.send([b"x"], origin_us=now_us() - 30 * DAY_US)
+
+    with deployment("embedded", tmp_path, IGGY_STREAM="sales", **settings) as log, connected(log) as client, connect(log) as conn:
+        await_retention(client)
+        assert [Topic(client, "sales", one, exists=True).offsets() for one in ("own", "usual")] == [[0], [0]]
+        assert 'topic="usual" settings=cleanup.policy,retention.ms,retention.bytes' in log.log()
+
+        assert mktopic(conn, "new") == 0
+        assert [setting(conn, one, "cleanup.policy") for one in ("own", "usual", "new")] == ["delete", "delete", "compact,delete"]
+
+
+def test_a_stream_that_stops_being_kafkas_keeps_its_records(tmp_path):  # L-35
+    settings = {"iggy": True, "RETENTION_CHECK_MS": 100, "RETENTION_MS": 1, "TOPIC_DEFAULTS": "retention.ms=-1"}
+    with deployment("embedded", tmp_path, **settings) as log, connect(log) as conn:
+        assert mktopic(conn, "orders") == 0
+        write(conn, "orders", [b"x"])
+
+    with deployment("embedded", tmp_path, IGGY_STREAM="other", **settings) as log, connected(log) as client:
+        await_retention(client)
+        assert Topic(client, "kafka", "orders", exists=True).offsets() == [0]
+
+
+def test_a_renamed_stream_keeps_its_records(deploy):  # L-35
+    log = deploy("embedded", iggy=True, RETENTION_CHECK_MS=100, RETENTION_MS=1, TOPIC_DEFAULTS="retention.ms=-1")
     with connected(log) as client:
-        topic = Topic(client, "kafka", "orders", message_expiry=DAY_US)
-        topic.send([b"x"], origin_us=now_us() - 2 * DAY_US)
-        wait_until(lambda: not topic.offsets(), "the expiry")
+        Topic(client, "kafka", "orders").send([b"x"])
+        client.call(UPDATE_STREAM, ident("kafka") + name("former"))
+        await_retention(client)
+        assert Topic(client, "former", "orders", exists=True).offsets() == [0]
 
 
 def test_delete_segments_keeps_what_a_consumer_has_not_read(client):  # L-36
