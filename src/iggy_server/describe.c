@@ -5,16 +5,59 @@
 #include "iggy/tlv.h"
 #include "iggy_server/topic_options.h"
 
-static void add_size(struct partition *p, uint64_t *size_bytes, uint64_t *messages_count) {
+struct ends_lookup {
+    struct backend_offsets call;
+    struct command *cmd;
+    void (*then)(struct command *cmd);
+    struct backend_offset_part parts[];
+};
+
+/* A partition with an error shows the end that is visible. The backend has logged the error. */
+static void ends_on_found(struct op *op) {
+    const struct ends_lookup *lookup = container_of(op, struct ends_lookup, call.op);
+    lookup->then(lookup->cmd);
+}
+
+static bool end_is_pending(struct topic *t, int32_t index) {
+    const struct partition *p = topic_partition(t, index);
+    return p && (!partition_is_open(p) || partition_acked_end(p) > partition_visible_end(p));
+}
+
+void describe_await_ends(struct command *cmd, int32_t first, int32_t end, void (*then)(struct command *cmd)) {
+    while (first < end && !end_is_pending(cmd->topic, first))
+        first++;
+    if (first == end) {
+        then(cmd);
+        return;
+    }
+
+    struct ends_lookup *lookup =
+        command_take(cmd, 1, sizeof *lookup + (size_t)(end - first) * sizeof lookup->parts[0]);
+    if (!lookup)
+        return;
+    lookup->cmd = cmd;
+    lookup->then = then;
+    lookup->call.parts = lookup->parts;
+    for (int32_t i = first; i < end; i++)
+        if (end_is_pending(cmd->topic, i))
+            lookup->parts[lookup->call.parts_count++] = (struct backend_offset_part){
+                .topic = STR_NULL, .id = topic_info(cmd->topic)->id, .partition = i, .kind = OFFSET_LATEST};
+
+    op_init(&lookup->call.op, cmd->loop, ends_on_found);
+    backend_offsets(cmd->server->settings.backend, &lookup->call);
+}
+
+static void add_size(struct partition *p, int64_t end, uint64_t *size_bytes, uint64_t *messages_count) {
+    const int64_t start = partition_start(p);
     *size_bytes += (uint64_t)partition_size_bytes(p);
-    *messages_count += (uint64_t)(partition_end(p) - partition_start(p));
+    *messages_count += (uint64_t)(end > start ? end - start : 0);
 }
 
 static void add_topic_size(struct topic *t, uint64_t *size_bytes, uint64_t *messages_count) {
     for (int32_t i = 0; i < topic_partitions_count(t); i++) {
         struct partition *p = topic_partition(t, i);
         if (p)
-            add_size(p, size_bytes, messages_count);
+            add_size(p, partition_acked_end(p), size_bytes, messages_count);
     }
 }
 
@@ -60,11 +103,11 @@ enum status describe_partitions(struct command *cmd, uint32_t count, struct iggy
         };
         if (!p)
             continue;
-        int64_t end = partition_end(p);
+        int64_t end = partition_visible_end(p);
         const int32_t segments_count = partition_segments_count(p); /* the first append creates a file */
         partitions[i].segments_count = segments_count > 0 ? (uint32_t)segments_count : 1;
         partitions[i].current_offset = end > 0 ? (uint64_t)end - 1 : 0;
-        add_size(p, &partitions[i].size_bytes, &partitions[i].messages_count);
+        add_size(p, end, &partitions[i].size_bytes, &partitions[i].messages_count);
     }
     *out = partitions;
     return ST_OK;

@@ -11,7 +11,12 @@ MUST_USE enum status describe_topics(struct command *cmd, struct topic *const *t
 /* Only the fields with options. out has its partitions_count. */
 MUST_USE enum status describe_topic_options(struct command *cmd, const struct topic *t,
                                             struct iggy_topic *out);
-/* Of cmd->topic. */
+/*
+ * Before a response with the ends of cmd->topic's partitions, from `first` to before `end`: calls `then` when all
+ * their acknowledged messages are visible, which may be at once. Or refuses the command. On the loop.
+ */
+void describe_await_ends(struct command *cmd, int32_t first, int32_t end, void (*then)(struct command *cmd));
+/* Of cmd->topic, as far as its messages are visible. */
 MUST_USE enum status describe_partitions(struct command *cmd, uint32_t count, struct iggy_partition **out);
 /* topics: all of the stream. */
 MUST_USE enum status describe_stream(struct command *cmd, const struct stream_info *s, struct topic **topics,

@@ -35,7 +35,8 @@ struct journal_file {
 /* A segment in the block that is being filled. */
 struct journaled_segment {
     struct segment *segment; /* referenced */
-    int64_t end;             /* the position after its entry */
+    struct partition *partition; /* borrowed */
+    int64_t end, end_offset;     /* the position and the offset after its entry */
 };
 
 /* The partitions that the running checkpoint syncs. Zeroed is empty, but for the lock. */

@@ -165,7 +165,7 @@ static void count_partition(struct journal *j, struct partition *p) {
 }
 
 static enum status add_entry(struct journal *j, struct partition *p, struct segment *segment,
-                             const struct journal_range *range) {
+                             const struct journal_range *range, int64_t end_offset) {
     const int32_t used = j->block_used + JOURNAL_ENTRY_HEADER_BYTES + range->bytes;
     if (used > j->block_room || j->segments_count == JOURNAL_ENTRIES_MAX)
         return ST_AGAIN;
@@ -179,7 +179,7 @@ static enum status add_entry(struct journal *j, struct partition *p, struct segm
     journal_entry_write(entry, range);
     j->block_used = used;
     j->segments[j->segments_count++] =
-        (struct journaled_segment){segment_ref(segment), (int64_t)range->position + range->bytes};
+        (struct journaled_segment){segment_ref(segment), p, (int64_t)range->position + range->bytes, end_offset};
     return ST_OK;
 }
 
@@ -193,11 +193,12 @@ enum status store_journal_add(struct store *s, struct partition *p) {
     struct segment *segment = find_range(p, &range);
     if (segment)
         segment_ref(segment);
+    const int64_t end_offset = partition_end(p);
     pthread_mutex_unlock(&p->lock);
     if (!segment)
         return ST_UNAVAILABLE;
 
-    const enum status st = range.bytes > 0 ? add_entry(j, p, segment, &range) : ST_OK;
+    const enum status st = range.bytes > 0 ? add_entry(j, p, segment, &range, end_offset) : ST_OK;
     segment_unref(segment);
     return st;
 }
@@ -221,9 +222,12 @@ enum status store_journal_commit(struct store *s) {
 
     /* The segments are marked before the file is closed, so that its checkpoint finds all of them. */
     for (int32_t i = 0; i < j->segments_count; i++) {
-        if (!st)
-            atomic_store(&j->segments[i].segment->journaled_bytes, j->segments[i].end);
-        segment_unref(j->segments[i].segment);
+        const struct journaled_segment *entry = &j->segments[i];
+        if (!st) {
+            atomic_store(&entry->segment->journaled_bytes, entry->end);
+            partition_note_durable(entry->partition, entry->end_offset);
+        }
+        segment_unref(entry->segment);
     }
     j->segments_count = 0;
 

@@ -39,6 +39,8 @@ struct partition {
     _Atomic int closed;        /* enum status: why nothing can be appended; ST_OK: it can */
     _Atomic bool write_failed; /* closed because of an I/O error since the start */
     _Atomic int64_t start, end;
+    _Atomic int64_t durable_end; /* records before it are synced or journaled */
+    _Atomic int64_t acked_end;   /* at the opening, or at the last partition_note_acked */
     int64_t noted_start;       /* from the file PARTITION_START; 0: none. Under front_lock once it is open */
     _Atomic int64_t cut_bytes; /* by recovery; reset by partition_open */
     _Atomic int64_t unsynced_bytes;
@@ -119,6 +121,9 @@ MUST_USE enum status partition_use_active(struct partition *p);
 
 /* With write_lock, after an I/O error: refuse appends until the next start. May write the index. */
 void partition_close_to_appends(struct partition *p);
+
+/* The records before this offset are on stable storage now. Any thread. */
+void partition_note_durable(struct partition *p, int64_t end);
 
 /* With write_lock: sync the active segment and new names. Statuses as partition_sync. */
 MUST_USE enum status partition_sync_active(struct partition *p);

@@ -127,13 +127,14 @@ struct read_query {
     int64_t offset, bytes_max;
     bool wait;
     bool is_strict; /* bytes_max also limits the first batch */
+    int64_t end;    /* no batch from this offset on is taken */
 };
 
 struct read_progress {
     struct log_position at; /* of the first batch that was not taken */
     int64_t need_bytes;     /* if it was read only partly: its size, or that of its header */
     bool bad;               /* it fails a check */
-    bool is_full;           /* its header shows that it does not fit */
+    bool is_full;           /* its header shows that it does not fit, or it is beyond the query's end */
     bool is_short;          /* the file or the page cache had fewer bytes than the last read asked for */
     int32_t runs_room;
     int64_t after_damage; /* if the wanted batch is damaged: the next one that may be whole */
@@ -162,8 +163,9 @@ static enum status take_batches(struct store_read *r, struct read_progress *w, c
                                 uint8_t *p, int64_t left) {
     for (;;) {
         struct batch_header h;
-        w->need_bytes = left < BATCH_HEADER_BYTES ? BATCH_HEADER_BYTES : 0;
-        if (w->need_bytes)
+        w->is_full = r->runs_count > 0 && w->at.offset >= q->end;
+        w->need_bytes = !w->is_full && left < BATCH_HEADER_BYTES ? BATCH_HEADER_BYTES : 0;
+        if (w->is_full || w->need_bytes)
             return ST_OK;
         w->bad = !batch_header_read(p, &h) || h.base_offset != w->at.offset;
         if (w->bad)
@@ -386,7 +388,7 @@ static enum status read_from(struct partition *p, const struct read_query *q, st
     return st;
 }
 
-static enum status read_in_log(struct partition *p, const struct read_query *q, struct store_read *out) {
+static enum status read_in_log(struct partition *p, struct read_query *q, bool is_for_client, struct store_read *out) {
     *out = (struct store_read){0};
     if (atomic_load(&p->deleted))
         return ST_NOT_FOUND;
@@ -395,12 +397,12 @@ static enum status read_in_log(struct partition *p, const struct read_query *q, 
     enum status st = partition_ensure_open(p);
     if (st)
         return st;
-    int64_t end = atomic_load(&p->end);
-    if (q->offset < atomic_load(&p->start) || q->offset > end)
+    q->end = is_for_client ? partition_visible_end(p) : atomic_load(&p->end);
+    if (q->offset < atomic_load(&p->start) || q->offset > atomic_load(&p->end))
         return ST_OUT_OF_RANGE;
-    if (q->offset == end) {
-        hint_put_end(p, end);
-        out->next_offset = end;
+    if (q->offset >= q->end) {
+        hint_put_end(p, q->offset);
+        out->next_offset = q->offset;
         return ST_OK;
     }
     return read_from(p, q, out);
@@ -408,12 +410,13 @@ static enum status read_in_log(struct partition *p, const struct read_query *q, 
 
 enum status partition_read(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
                            struct store_read *out) {
-    return read_in_log(p, &(struct read_query){offset, bytes_max, wait, false}, out);
+    return read_in_log(p, &(struct read_query){.offset = offset, .bytes_max = bytes_max, .wait = wait}, false, out);
 }
 
-enum status partition_read_within(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
+enum status partition_read_visible(struct partition *p, int64_t offset, int64_t bytes_max, bool is_strict, bool wait,
                                   struct store_read *out) {
-    return read_in_log(p, &(struct read_query){offset, bytes_max, wait, true}, out);
+    struct read_query q = {.offset = offset, .bytes_max = bytes_max, .wait = wait, .is_strict = is_strict};
+    return read_in_log(p, &q, true, out);
 }
 
 int64_t partition_stored_start(struct partition *p) {
@@ -441,7 +444,7 @@ enum status partition_read_stored(struct partition *p, int64_t offset, int64_t b
     enum status st = partition_ensure_open(p);
     if (!st && (offset < partition_stored_start(p) || offset >= atomic_load(&p->end)))
         st = ST_OUT_OF_RANGE;
-    return st ? st : read_from(p, &(struct read_query){offset, bytes_max, true, false}, out);
+    return st ? st : read_from(p, &(struct read_query){offset, bytes_max, true, false, INT64_MAX}, out);
 }
 
 void store_read_release(struct store_read *r) {

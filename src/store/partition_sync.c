@@ -8,6 +8,26 @@
 /* Synced between two writes of the index: a start after a power cut scans this much more. */
 #define SYNC_MARK_BYTES ((int64_t)4 << 20)
 
+void partition_note_durable(struct partition *p, int64_t end) {
+    assert(end <= atomic_load(&p->end));
+    for (int64_t known = atomic_load(&p->durable_end); known < end;)
+        if (atomic_compare_exchange_weak(&p->durable_end, &known, end))
+            return;
+}
+
+int64_t partition_visible_end(const struct partition *p) {
+    return atomic_load(p->env->settings.hides_unsynced ? &p->durable_end : &p->end);
+}
+
+int64_t partition_acked_end(const struct partition *p) {
+    const int64_t acked_end = atomic_load(&p->acked_end), visible_end = partition_visible_end(p);
+    return acked_end > visible_end && !atomic_load(&p->closed) ? acked_end : visible_end;
+}
+
+void partition_note_acked(struct partition *p) {
+    atomic_store(&p->acked_end, atomic_load(&p->end));
+}
+
 /* The cached bytes after the synced ones may get lost at any time, so the next start must read them. */
 void partition_close_to_appends(struct partition *p) {
     const struct index_point written = p->marks.written;
@@ -75,6 +95,7 @@ enum status partition_sync_active(struct partition *p) {
     }
     atomic_store(&p->unsynced_bytes, 0);
     atomic_store(&active->synced_bytes, p->marks.synced.position);
+    partition_note_durable(p, p->marks.synced.offset);
     p->writeback_position = p->marks.written.position;
     return ST_OK;
 }
@@ -103,6 +124,7 @@ static enum status sync_beside_appends(struct partition *p) {
     } else if (!st && p->active == s && upto.position > p->marks.synced.position) {
         p->marks.synced = upto;
         atomic_store(&s->synced_bytes, upto.position);
+        partition_note_durable(p, upto.offset);
         atomic_store(&p->unsynced_bytes, p->marks.written.position - upto.position);
         if (p->writeback_position < upto.position)
             p->writeback_position = upto.position;

@@ -164,18 +164,18 @@ TEST(of_a_first_batch_that_must_fit_and_does_not_only_the_header_is_read) {
     log_append_many(&l, 3, 600000);
 
     const int64_t before = thread_io("rchar:");
-    CHECK_EQ(partition_read_within(l.p, 1, 599999, true, &r), ST_OVER_BUDGET);
-    CHECK_EQ(partition_read_within(l.p, 2, 599999, true, &r), ST_OVER_BUDGET);
+    CHECK_EQ(partition_read_visible(l.p, 1, 599999, true, true, &r), ST_OVER_BUDGET);
+    CHECK_EQ(partition_read_visible(l.p, 2, 599999, true, true, &r), ST_OVER_BUDGET);
     CHECK(thread_io("rchar:") - before < 1000);
 
-    CHECK_EQ(partition_read_within(l.p, 1, 600000, true, &r), ST_OK);
+    CHECK_EQ(partition_read_visible(l.p, 1, 600000, true, true, &r), ST_OK);
     CHECK(r.next_offset == 2 && payload_is(r.runs[0].bytes.ptr, 1, 600000));
     store_read_release(&r);
 
     file_flip(log_file(l.dir, 0, "log"), BATCH_HEADER_BYTES);
-    CHECK_EQ(partition_read_within(l.p, 0, 600000, true, &r), ST_CORRUPT);
+    CHECK_EQ(partition_read_visible(l.p, 0, 600000, true, true, &r), ST_CORRUPT);
     file_flip(log_file(l.dir, 0, "log"), 8); /* a damaged length decides nothing */
-    CHECK_EQ(partition_read_within(l.p, 0, 1000, true, &r), ST_CORRUPT);
+    CHECK_EQ(partition_read_visible(l.p, 0, 1000, true, true, &r), ST_CORRUPT);
     log_close(&l);
 }
 

@@ -353,6 +353,19 @@ static void check_for_lost_segment(struct partition *p) {
     partition_note_damage(p, &lost, end, 0, ENOENT);
 }
 
+/*
+ * After a kill, the end of the log may be only in the page cache, and even a block of the journal may lack its
+ * sync. A closed partition can't be synced, so its readers get what is there.
+ */
+static void settle_ends(struct partition *p) {
+    const int64_t start = atomic_load(&p->start), end = atomic_load(&p->end);
+    const bool has_unsynced = !atomic_load(&p->closed) && atomic_load(&p->unsynced_bytes) > 0;
+    const int64_t synced_end = p->marks.synced.offset > start ? p->marks.synced.offset : start;
+
+    atomic_store(&p->durable_end, has_unsynced && synced_end < end ? synced_end : end);
+    atomic_store(&p->acked_end, end);
+}
+
 enum status partition_recover(struct partition *p) {
     p->last_index_offset = -1;
     enum status st = file_each_name(p->env->dir_fd, p->folder, take_file, p);
@@ -379,6 +392,7 @@ enum status partition_recover(struct partition *p) {
         start = p->noted_start < end ? p->noted_start : end;
     atomic_store(&p->start, start);
     check_for_lost_segment(p);
+    settle_ends(p);
     p->has_unsynced_removals = p->env->last_run.may_lack_end && start > 0;
 
     clean_marks_cut(&p->clean_marks, p->env->dir_fd, p->folder, p->active ? p->active->base_offset : 0);

@@ -26,6 +26,7 @@ struct store_settings {
     int64_t segment_bytes; /* seal a segment before an append that would exceed this */
     int64_t segment_ms;    /* or when its first batch is older than this; <= 0: never */
     int32_t files_max;     /* unused active segments that stay open; the least recently used one is closed */
+    bool hides_unsynced; /* partition_visible_end is the end of the durable records */
     /* Memory beside each partition for the caller (partition_user). The functions may be NULL. */
     size_t user_bytes;
     void (*user_init)(void *user);    /* on zeroed memory, before the partition can be found */
@@ -315,6 +316,15 @@ void partition_path(const struct partition *p, char out[STORE_PATH_BYTES]); /* c
 int64_t
 partition_start(const struct partition *p);       /* the first offset that can be read; 0 until it is open */
 int64_t partition_end(const struct partition *p); /* the offset after the last record; 0 until it is open */
+/* The end that clients may see: with hides_unsynced, no power cut removes a record before it. Never falls. */
+int64_t partition_visible_end(const struct partition *p);
+/*
+ * The end that a reader may expect: it includes the records that were acknowledged without a sync, and those of
+ * earlier runs. If it is beyond the visible end, a sync makes it visible. Not so after a failed sync.
+ */
+int64_t partition_acked_end(const struct partition *p);
+/* For the one writer: all appended records are about to be acknowledged without a sync. */
+void partition_note_acked(struct partition *p);
 int64_t partition_size_bytes(struct partition *p);
 int32_t partition_segments_count(struct partition *p);
 int64_t partition_unsynced_bytes(const struct partition *p);
@@ -429,9 +439,12 @@ MUST_USE enum status partition_read(struct partition *p, int64_t offset, int64_t
                                     struct store_read *out);
 void store_read_release(struct store_read *r);
 
-/* The same, but bytes_max also limits the first batch. ST_OVER_BUDGET: its header shows that it is larger. */
-MUST_USE enum status partition_read_within(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
-                                           struct store_read *out);
+/*
+ * The same for a client: only batches before partition_visible_end, and none from there to the end.
+ * is_strict: bytes_max also limits the first batch. ST_OVER_BUDGET: its header shows that it is larger.
+ */
+MUST_USE enum status partition_read_visible(struct partition *p, int64_t offset, int64_t bytes_max,
+                                            bool is_strict, bool wait, struct store_read *out);
 
 /*
  * As partition_read, but also for batches before the start that have not been removed yet: from partition_stored_start

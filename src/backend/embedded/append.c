@@ -1,7 +1,7 @@
 /*
  * Appends, from the call to the page cache. Each partition has at most one write job.
  *
- *   embedded_append -> queue -> write job: check -> assign offsets -> one write -> wake readers
+ *   embedded_append -> queue -> write job: check -> assign offsets -> one write ------------>+
  *                                 ^                                                       |
  *                                 +-- more were queued   done, or for acks=all: sync.c <--+
  *
@@ -48,6 +48,7 @@ void writer_init(void *memory) {
     list_init(&w->queue);
     list_init(&w->unsynced);
     list_init(&w->syncing);
+    list_init(&w->readers);
     list_init(&w->watchers);
 }
 
@@ -229,11 +230,25 @@ static enum status write_items(struct partition_writer *w, struct append_item **
     return st;
 }
 
+static bool item_needs_sync(const struct partition_writer *w, const struct append_item *item) {
+    const enum fsync_policy fsync = w->backend->settings.fsync;
+    return fsync == FSYNC_ALWAYS || (fsync == FSYNC_ACKS && item->call->append->durable);
+}
+
+/* After a write: readers can ask for the records that need no sync. The sync job wakes them for the others. */
+static void items_announce(struct partition_writer *w, struct append_item **items, int32_t count) {
+    for (int32_t i = 0; i < count; i++)
+        if (items[i]->is_good && !item_needs_sync(w, items[i])) {
+            partition_note_acked(w->partition);
+            watchers_wake(w, false);
+            return;
+        }
+}
+
 /* Finish the items, or pass them to the sync job. st: of the write. */
 static void items_written(struct partition_writer *w, struct append_item **items, int32_t count,
                           enum status st) {
     struct link to_sync;
-    enum fsync_policy fsync = w->backend->settings.fsync;
     int64_t start = partition_start(w->partition);
     list_init(&to_sync);
     for (int32_t i = 0; i < count; i++) {
@@ -242,8 +257,7 @@ static void items_written(struct partition_writer *w, struct append_item **items
             note_result(w, item, st);
         scratch_release(&item->recoded);
         item->part->start_offset = item->was_read ? start : -1;
-        if (item->is_good && !st &&
-            (fsync == FSYNC_ALWAYS || (fsync == FSYNC_ACKS && item->call->append->durable)))
+        if (item->is_good && !st && item_needs_sync(w, item))
             list_push_tail(&to_sync, &item->link);
         else
             append_item_done(item, item->is_good ? st : item->part->status);
@@ -295,7 +309,7 @@ static int32_t write_some(struct partition_writer *w, struct append_item **items
     }
     atomic_store(&w->failure, st);
     if (!st)
-        watchers_wake(w, false);
+        items_announce(w, items, checked);
     if (!st && w->rules.compacts)
         cleaner_wake(&w->backend->cleaner, w->write_topic, w->partition);
     if (st == ST_NO_SPACE) {

@@ -115,7 +115,7 @@ static enum status search_iggy_batches(struct append_search *q) {
 enum status append_time_find(struct embedded *b, const struct topic *t, struct partition *p,
                              int64_t deadline_ms, struct backend_offset_part *part) {
     const uint64_t wall_us = part->append_us;
-    const int64_t end = partition_end(p);
+    const int64_t end = partition_acked_end(p);
     const int64_t wall_ms = wall_us > 0 ? (int64_t)((wall_us - 1) / 1000 + 1) : INT64_MIN;
     struct append_search q = {b, t, p, wall_us, deadline_ms, .offset = end};
     struct timed_batch first;

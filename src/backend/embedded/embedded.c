@@ -153,6 +153,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
         .segment_bytes = settings->segment_bytes,
         .segment_ms = settings->segment_ms,
         .files_max = settings->files_max,
+        .hides_unsynced = settings->fsync == FSYNC_ACKS || settings->fsync == FSYNC_ALWAYS,
         .user_bytes = sizeof(struct partition_writer),
         .user_init = writer_init,
         .user_gone = on_partition_deleted,

@@ -211,8 +211,9 @@ MUST_USE enum status stream_change_settle(struct embedded *b);
 
 /* The writer of a partition, in the memory beside the struct partition (partition_user). */
 struct partition_writer {
-    pthread_mutex_t lock;        /* for the next six; never held over I/O */
+    pthread_mutex_t lock;        /* for the next seven; never held over I/O */
     struct link queue, unsynced; /* append_item: to write; written and to sync */
+    struct link readers; /* awaited_end, see sync.c */
     struct link watchers;        /* watched_partition, see watch.c */
     bool is_writing, is_syncing; /* a job is queued or runs */
     bool write_waits;            /* the write job has ended, and the sync job submits it again */
@@ -249,6 +250,32 @@ static inline struct partition_writer *writer_of(struct partition *p) {
 /* Sync the partition soon, in the work pool, unless it has a sync job. Any thread. */
 void writer_sync(struct embedded *b, struct topic *t, struct partition *p);
 
+/* A call that waits until records of its partitions are visible. Zeroed, it waits for nothing. */
+struct sync_wait {
+    struct op op;               /* the caller initializes it before sync_wait_end */
+    _Atomic int32_t left_count; /* of its ends, plus 1 from the first sync_wait_add to sync_wait_end */
+};
+
+/* One partition of such a call. */
+struct awaited_end {
+    struct link link; /* in partition_writer.readers */
+    struct sync_wait *wait;
+    int64_t offset;
+};
+
+/*
+ * Make the records before the offset, which is at most partition_end, visible. This shares the sync of any
+ * producer. `end` must stay in place until the wait has ended. One thread at a time for a wait.
+ */
+void sync_wait_add(struct embedded *b, struct sync_wait *wait, struct topic *t, struct partition *p,
+                   int64_t offset, struct awaited_end *end);
+
+/*
+ * False: nothing was added. Otherwise wait->op runs on its loop when each end is visible, or its sync has
+ * failed, and the caller must not use the wait before that.
+ */
+MUST_USE bool sync_wait_end(struct sync_wait *wait);
+
 void journal_jobs_init(struct journal_jobs *jobs);    /* on zeroed memory */
 void journal_jobs_release(struct journal_jobs *jobs); /* while no job runs */
 
@@ -271,9 +298,9 @@ struct partition *read_partition(const struct backend_read *r, int32_t part);
 /* ---- gaps.c ---- */
 
 /*
- * As partition_read, but without the batches that compaction has left without a record from offset on. Some
+ * As partition_read_visible, but without the batches that compaction has left without a record from offset on. Some
  * clients crash on those, or ask for them again and again. Only the last batch of the log always stays.
- * is_first: of its response, so one batch may exceed bytes_max. Otherwise as partition_read_within.
+ * is_first: of its response, so one batch may exceed bytes_max.
  */
 MUST_USE enum status gaps_read(struct partition *p, int64_t offset, int64_t bytes_max, bool is_first,
                                bool wait, struct store_read *out);

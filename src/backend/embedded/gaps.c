@@ -70,10 +70,10 @@ static enum status read_squeeze(struct store_read *data, int64_t offset, int64_t
 enum status gaps_read(struct partition *p, int64_t offset, int64_t bytes_max, bool is_first, bool wait,
                       struct store_read *out) {
     for (;;) {
-        enum status st = (is_first ? partition_read : partition_read_within)(p, offset, bytes_max, wait, out);
+        enum status st = partition_read_visible(p, offset, bytes_max, !is_first, wait, out);
         if (st || out->runs_count == 0)
             return st;
-        st = read_squeeze(out, offset, partition_end(p), wait);
+        st = read_squeeze(out, offset, partition_visible_end(p), wait);
         if (out->runs_count > 0)
             return st;
 
@@ -141,7 +141,7 @@ static enum status count_records(struct record_count *c, struct partition *p) {
 }
 
 enum status gaps_find_last(struct partition *p, int64_t count, int64_t *offset_out) {
-    int64_t start = partition_start(p), high = partition_end(p);
+    int64_t start = partition_start(p), high = partition_acked_end(p);
     assert(count > 0);
 
     /* Go back in ranges of twice the length, until a range has the records that are still missing. */

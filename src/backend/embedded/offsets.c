@@ -1,7 +1,10 @@
-/* Finding offsets, by time or at the ends of a partition. */
+/* Finding offsets, by time or at the ends of a partition. A result waits until it is visible (D2-55). */
+#include <sys/param.h>
+
 #include "backend/embedded/append_time.h"
 #include "backend/embedded/convert.h"
 #include "backend/embedded/embedded_impl.h"
+#include "base/mem.h"
 #include "mapping/message_map.h"
 
 struct record_search {
@@ -86,7 +89,7 @@ static enum status offset_by_count(struct partition *p, bool has_gaps, struct ba
     if (has_gaps)
         return gaps_find_last(p, part->count, &part->offset);
 
-    int64_t start = partition_start(p), end = partition_end(p);
+    int64_t start = partition_start(p), end = partition_acked_end(p);
     part->offset = end - start > part->count ? end - part->count : start;
     return ST_OK;
 }
@@ -99,15 +102,17 @@ static enum status part_find(struct embedded *b, const struct topic *t, struct p
     switch (part->kind) {
     case OFFSET_EARLIEST:
     case OFFSET_LATEST:
-        part->offset = part->kind == OFFSET_EARLIEST ? partition_start(p) : partition_end(p);
+        part->offset = part->kind == OFFSET_EARLIEST ? partition_start(p) : partition_acked_end(p);
         part->timestamp_ms = -1;
         return ST_OK;
     case OFFSET_BY_TIME:
     case OFFSET_MAX_TIME:
         return offset_by_time(p, part);
-    case OFFSET_EPOCH_END:
-        part->offset = partition_epoch_end(p, part->leader_epoch);
+    case OFFSET_EPOCH_END: {
+        const int64_t epoch_end = partition_epoch_end(p, part->leader_epoch), end = partition_acked_end(p);
+        part->offset = MIN(epoch_end, end);
         return ST_OK;
+    }
     case OFFSET_BY_COUNT:
         return offset_by_count(p, rules_of_topic(b, t).compacts, part);
     case OFFSET_BY_APPEND:
@@ -116,8 +121,49 @@ static enum status part_find(struct embedded *b, const struct topic *t, struct p
     return ST_INVALID;
 }
 
-static void offsets_run(struct embedded *b, void *user) {
-    struct backend_offsets *call = user;
+/* A part whose result is not visible yet. */
+struct waiting_part {
+    struct topic *topic; /* held; NULL: the part does not wait */
+    struct partition *partition;
+    struct awaited_end end;
+};
+
+/* A backend_offsets until it is done. */
+struct offsets_job {
+    struct work work;
+    struct embedded *backend;
+    struct backend_offsets *call;
+    struct sync_wait syncs;
+    struct waiting_part parts[];
+};
+
+/* The end of the records that a result speaks of. */
+static int64_t result_end(const struct backend_offset_part *part) {
+    if (part->kind == OFFSET_BY_APPEND && part->offset < 0)
+        return part->searched_end;
+    return part->offset + (part->kind == OFFSET_BY_TIME || part->kind == OFFSET_MAX_TIME);
+}
+
+static void offsets_end(struct op *op) {
+    struct offsets_job *job = container_of(op, struct offsets_job, syncs.op);
+    struct backend_offsets *call = job->call;
+    for (int32_t i = 0; i < call->parts_count; i++) {
+        const struct waiting_part *waiting = &job->parts[i];
+        if (waiting->topic && waiting->end.offset > partition_visible_end(waiting->partition)) {
+            call->parts[i].status = partition_deleted(waiting->partition) ? ST_NOT_FOUND : ST_IO;
+            call->parts[i].offset = -1;
+        }
+        topic_unref(waiting->topic);
+    }
+
+    mem_free(job);
+    op_complete(&call->op, ST_OK);
+}
+
+static void offsets_run(struct work *work) {
+    struct offsets_job *job = container_of(work, struct offsets_job, work);
+    struct embedded *b = job->backend;
+    struct backend_offsets *call = job->call;
     for (int32_t i = 0; i < call->parts_count; i++) {
         struct backend_offset_part *part = &call->parts[i];
         struct partition *p;
@@ -129,8 +175,17 @@ static void offsets_run(struct embedded *b, void *user) {
             part->leader_epoch = partition_epoch_at(p, part->offset);
         if (t && part->status == ST_CORRUPT)
             report_damage(b, t, p);
+
+        if (t && !part->status && result_end(part) > partition_visible_end(p)) {
+            job->parts[i] = (struct waiting_part){.topic = topic_ref(t), .partition = p};
+            sync_wait_add(b, &job->syncs, t, p, result_end(part), &job->parts[i].end);
+        }
         topic_unref(t);
     }
+
+    op_init(&job->syncs.op, call->op.loop, offsets_end);
+    if (!sync_wait_end(&job->syncs))
+        offsets_end(&job->syncs.op);
 }
 
 static bool part_is_search(struct embedded *b, struct backend_offset_part part) {
@@ -158,5 +213,15 @@ static enum work_kind offsets_work_kind(struct embedded *b, const struct backend
 }
 
 void embedded_offsets(struct backend *b, struct backend_offsets *call) {
-    job_start(offsets_work_kind(embedded_of(b), call), b, call, offsets_run);
+    struct offsets_job *job = mem_take_zeroed(1, sizeof *job + (size_t)call->parts_count * sizeof job->parts[0]);
+    op_start(&call->op, NULL);
+    if (!job) {
+        PARTS_FAIL(call, ST_UNAVAILABLE);
+        op_complete(&call->op, ST_OK);
+        return;
+    }
+
+    job->backend = embedded_of(b);
+    job->call = call;
+    work_submit(offsets_work_kind(job->backend, call), &job->work, offsets_run);
 }

@@ -7,6 +7,9 @@
  * In the pool, a read moves on to the next kind of work only when a part needs that (enum read_stage). So readers
  * of the page cache do not queue behind readers of the disk, with one exception: only a read that may wait gets
  * more than about 1 MiB of one partition from the store. Such a part counts as cold, even if it is cached.
+ *
+ * If a part needs records that were acknowledged without a sync, the rest of the pass only starts the syncs of
+ * such parts. When they have ended, a second pass begins with that part (D2-55).
  */
 #include "backend/embedded/convert.h"
 #include "backend/embedded/embedded_impl.h"
@@ -21,6 +24,9 @@
 /* A smaller read takes too little time to be worth doing ahead. */
 #define AHEAD_BYTES_MIN ((int64_t)128 << 10)
 
+/* A reader with so much more to read than its response can take waits for no sync. */
+#define BACKLOG_BYTES_MIN ((int64_t)1 << 20)
+
 /* Where a part is read, and its records. */
 struct read_source {
     struct topic *topic; /* held */
@@ -32,6 +38,7 @@ struct read_source {
     struct bytes *records;     /* owned: the part's slices, if nothing was converted */
     struct read_out converted; /* otherwise */
     struct page_loan *loan;    /* owned; instead of the three above, if the records are shared */
+    struct awaited_end awaited; /* offset 0: this read has not waited for the partition */
 };
 
 /* Where a read runs. Each stage may also do the work of the earlier ones. */
@@ -51,6 +58,9 @@ struct read_state {
     int32_t next; /* the part to read */
     int32_t misses;
     bool next_read; /* its data has been read, and has to be converted in the work pool */
+    struct sync_wait syncs;
+    int32_t first_waiting; /* the first part that waits for a sync; -1: none */
+    bool has_waited;       /* this is the second pass */
     struct read_source sources[];
 };
 
@@ -112,6 +122,7 @@ static enum status source_find(struct read_state *state, struct read_source *s,
         return s->topic == allowed ? ST_OK : topic_may(b, user, ACTION_POLL, s->topic);
 
     source_drop_data(s);
+    s->awaited.offset = 0;
     topic_unref(s->topic);
     if (allowed && !topic_deleted(allowed)) {
         s->partition = topic_partition(allowed, part->partition);
@@ -267,6 +278,38 @@ static enum status part_get(struct read_state *state, struct backend_read_part *
     return ST_UNAVAILABLE;
 }
 
+/*
+ * The end up to which a sync must make the partition visible, so that the reader gets what was acknowledged.
+ * 0: none. The last visible batch does not count as a backlog, because a response can exceed its limits by it.
+ */
+static int64_t part_end_to_await(const struct backend_read *r, const struct backend_read_part *part,
+                                 struct partition *p) {
+    const int64_t acked_end = partition_acked_end(p), visible_end = partition_visible_end(p);
+    if (acked_end <= visible_end || part->offset < partition_start(p) || part->offset > partition_end(p))
+        return 0;
+    if (part->offset >= visible_end)
+        return acked_end;
+
+    /* In the files, small batches take up to twice their size. */
+    const int64_t room = r->bytes_max < part->bytes_max ? r->bytes_max : part->bytes_max;
+    const int64_t backlog = partition_bytes_after(p, part->offset) - partition_bytes_after(p, visible_end - 1);
+    return backlog > 2 * room + BACKLOG_BYTES_MIN ? 0 : acked_end;
+}
+
+/* In the first pass: starts the sync that the part needs. True: the part is left to the second pass. */
+static bool part_awaits_sync(struct read_state *state, const struct backend_read_part *part,
+                             struct read_source *s) {
+    if (state->has_waited || state->next_read)
+        return false;
+
+    const int64_t end = part_end_to_await(state->call, part, s->partition);
+    if (end > 0)
+        sync_wait_add(state->backend, &state->syncs, s->topic, s->partition, end, &s->awaited);
+    if (end > 0 && state->first_waiting < 0)
+        state->first_waiting = state->next;
+    return state->first_waiting >= 0;
+}
+
 static enum status part_read(struct read_state *state, struct backend_read_part *part, struct read_source *s,
                              bool wait) {
     struct backend_read *r = state->call;
@@ -277,13 +320,18 @@ static enum status part_read(struct read_state *state, struct backend_read_part 
     enum status st = partition_open(s->partition, NULL);
     if (st && st != ST_CORRUPT) /* batches before the damage can be read */
         return st;
+    if (part_awaits_sync(state, part, s))
+        return ST_OK;
+
     int64_t room = r->bytes_max - r->bytes < part->bytes_max ? r->bytes_max - r->bytes : part->bytes_max;
-    int64_t start = partition_start(s->partition), end = partition_end(s->partition);
+    int64_t start = partition_start(s->partition), end = partition_visible_end(s->partition);
     /* records after the damage were acknowledged, so this is not the end (D2-36) */
     if (st && part->offset >= end)
         return ST_CORRUPT;
-    if (part->offset < start || part->offset > end)
+    if (part->offset < start || part->offset > partition_end(s->partition))
         return ST_OUT_OF_RANGE;
+    if (part->offset >= end && s->awaited.offset > end) /* the sync could not begin */
+        return ST_IO;
     if (part->offset < end && (r->bytes == 0 || (room > 0 && state->misses < MISSES_MAX))) {
         /* Without waiting, the store returns only about 1 MiB. READ_COLD fills a larger part. */
         const bool must_fill = r->fills_parts || state->stage != READ_ON_LOOP;
@@ -296,8 +344,8 @@ static enum status part_read(struct read_state *state, struct backend_read_part 
             return st;
     }
 
-    /* The store also returns batches that were appended after `end` was read. */
-    part->high_watermark = part->bytes > 0 ? partition_end(s->partition) : end;
+    /* The store also returns batches that became visible after `end` was read. */
+    part->high_watermark = part->bytes > 0 ? partition_visible_end(s->partition) : end;
     part->start_offset = start;
     r->bytes += part->bytes;
     return ST_OK;
@@ -320,6 +368,8 @@ static bool read_parts(struct read_state *state, bool wait) {
         }
         if (!state->next_read)
             source_drop_data(s);
+        if (!state->has_waited)
+            s->awaited.offset = 0;
         part_clear(part);
         enum status st = source_find(state, s, part);
         if (!st)
@@ -334,6 +384,17 @@ static bool read_parts(struct read_state *state, bool wait) {
     return true;
 }
 
+static void read_run(struct work *w);
+
+static void read_on_synced(struct op *op) {
+    struct read_state *state = container_of(op, struct read_state, syncs.op);
+    assert(!state->has_waited && state->first_waiting >= 0);
+    state->has_waited = true;
+    state->next = state->first_waiting;
+    state->stage = READ_ON_LOOP;
+    read_run(&state->work);
+}
+
 static void read_run(struct work *w) {
     static const enum work_kind kinds[] = {
         [READ_CACHED] = WORK_RECORDS, [READ_OPENING] = WORK_OPENINGS, [READ_COLD] = WORK_COLD_READS};
@@ -341,7 +402,9 @@ static void read_run(struct work *w) {
 
     state->next_stage = READ_COLD; /* unless a part stops for another reason than the disk */
     if (read_parts(state, state->stage == READ_COLD)) {
-        op_complete(&state->call->op, ST_OK);
+        op_init(&state->syncs.op, state->call->op.loop, read_on_synced);
+        if (!sync_wait_end(&state->syncs))
+            op_complete(&state->call->op, ST_OK);
         return;
     }
 
@@ -368,6 +431,8 @@ void embedded_read(struct backend *backend, struct backend_read *r) {
     state->backend = embedded_of(backend);
     state->call = r;
     state->next = state->misses = 0;
+    state->first_waiting = -1;
+    state->has_waited = false;
     state->stage = READ_ON_LOOP;
     read_run(&state->work);
 }

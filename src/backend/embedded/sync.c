@@ -6,6 +6,9 @@
  *           \                               | bulk, refused, or failed              |
  *            +------------------------------+-> sync_run: sync the segment ---------+
  *
+ * Readers see only durable records (D2-55). One that needs others waits for the same job, and starts it if
+ * there is none.
+ *
  * While requests are gathered (gathering.h), every job passes through the queue, where journal_run delays it.
  */
 #include "backend/embedded/append.h"
@@ -112,6 +115,20 @@ static void sync_submit(struct partition_writer *w) {
         work_submit(WORK_JOURNAL, &jobs->write_work, journal_run);
 }
 
+/* With the writer's lock. True: the partition had no job, and the caller must submit it. */
+static bool sync_claim(struct embedded *b, struct topic *t, struct partition *p, bool is_wide) {
+    struct partition_writer *w = writer_of(p);
+    if (w->is_syncing)
+        return false;
+
+    w->is_syncing = true;
+    w->sync_work.is_bulk = is_wide;
+    atomic_fetch_add(&b->syncing_count, 1);
+    w->sync_topic = topic_ref(t);
+    writer_bind(w, b, p);
+    return true;
+}
+
 /* Move written items to `unsynced`. True: the partition had no job, and the caller must submit it. */
 static bool sync_begin(struct embedded *b, struct topic *t, struct partition *p, struct link *written) {
     struct partition_writer *w = writer_of(p);
@@ -123,14 +140,7 @@ static bool sync_begin(struct embedded *b, struct topic *t, struct partition *p,
         list_move_all(&w->unsynced, written);
     }
 
-    const bool is_new = !w->is_syncing;
-    if (is_new) {
-        w->is_syncing = true;
-        w->sync_work.is_bulk = is_wide;
-        atomic_fetch_add(&b->syncing_count, 1);
-        w->sync_topic = topic_ref(t);
-        writer_bind(w, b, p);
-    }
+    const bool is_new = sync_claim(b, t, p, is_wide);
     pthread_mutex_unlock(&w->lock);
     return is_new;
 }
@@ -144,6 +154,48 @@ void writer_sync_items(struct embedded *b, struct topic *t, struct partition *p,
 void writer_sync(struct embedded *b, struct topic *t, struct partition *p) {
     if (sync_begin(b, t, p, NULL))
         work_submit(WORK_SYNCS, &writer_of(p)->sync_work, sync_run);
+}
+
+void sync_wait_add(struct embedded *b, struct sync_wait *wait, struct topic *t, struct partition *p,
+                   int64_t offset, struct awaited_end *end) {
+    struct partition_writer *w = writer_of(p);
+    assert(offset <= partition_end(p));
+    *end = (struct awaited_end){.wait = wait, .offset = offset};
+    atomic_fetch_add(&wait->left_count, atomic_load(&wait->left_count) == 0 ? 2 : 1);
+
+    /* As bulk work, the syncs for a reader of many partitions take turns with those of producers. */
+    pthread_mutex_lock(&w->lock);
+    list_push_tail(&w->readers, &end->link);
+    const bool is_new = sync_claim(b, t, p, true);
+    pthread_mutex_unlock(&w->lock);
+    if (is_new)
+        sync_submit(w);
+}
+
+static void sync_wait_count_down(struct sync_wait *wait) {
+    if (atomic_fetch_sub(&wait->left_count, 1) == 1)
+        loop_post(&wait->op);
+}
+
+bool sync_wait_end(struct sync_wait *wait) {
+    if (atomic_load(&wait->left_count) == 0)
+        return false;
+
+    sync_wait_count_down(wait);
+    return true;
+}
+
+/* With the writer's lock: release the readers whose records are visible, or all after a failure. */
+static void readers_release(struct partition_writer *w, enum status st) {
+    const int64_t visible_end = partition_visible_end(w->partition);
+    for (struct link *l = w->readers.next; l != &w->readers;) {
+        struct awaited_end *end = container_of(l, struct awaited_end, link);
+        l = l->next;
+        if (st || end->offset <= visible_end) {
+            list_remove(&end->link);
+            sync_wait_count_down(end->wait);
+        }
+    }
 }
 
 /* Call this before the store is asked: a later item may be written after the store has taken its bytes. */
@@ -166,8 +218,11 @@ static void sync_end(struct partition_writer *w, enum status st) {
         append_item_done(item, st);
     }
 
+    watchers_wake(w, false);
+
     pthread_mutex_lock(&w->lock);
-    const bool has_more = w->is_syncing = !list_empty(&w->unsynced);
+    readers_release(w, st);
+    const bool has_more = w->is_syncing = !list_empty(&w->unsynced) || !list_empty(&w->readers);
     const bool write_waits = w->write_waits;
     w->write_waits = false;
     if (!has_more)

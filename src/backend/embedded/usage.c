@@ -130,7 +130,7 @@ static enum status measure_topic(struct embedded *b, struct topic *t, struct bac
         if (!partition_is_open(p) && !atomic_load(&b->stopping))
             (void)partition_open(p, NULL); /* upkeep logs errors */
         out->partitions[out->partitions_count] =
-            (struct backend_partition_usage){partition_start(p), partition_end(p), partition_size_bytes(p)};
+            (struct backend_partition_usage){partition_start(p), partition_acked_end(p), partition_size_bytes(p)};
         out->records +=
             out->partitions[out->partitions_count].end - out->partitions[out->partitions_count].start;
         out->size_bytes += partition_size_bytes(p);

@@ -1,14 +1,15 @@
 /*
  * Waiting for data. A watch registers with the writer of each partition that its request reads, and ends once.
  *
- *   append -> watchers_wake: enough data?, or partition deleted -> watch_fire -> [the watch's loop] watch_end: unregister, complete
- *   deadline, cancel ----------------------------------------------^
+ *   append, sync -> watchers_wake: enough data?, or partition deleted -> watch_fire -> [the watch's loop] watch_end: unregister, complete
+ *   deadline, cancel ----------------------------------------------------^
  *
  * The first one that sets `fired` decides the outcome. watch_end runs on the watch's own loop, so no thread needs the locks of two partitions.
  */
 #include "backend/embedded/embedded_impl.h"
 #include "base/mem.h"
 #include "net/loop.h"
+#include "store/store_journal.h"
 
 struct watched_partition {
     struct link link; /* in writer->watchers, under its lock */
@@ -78,7 +79,7 @@ static bool has_enough(struct watched_partition *watched) {
     struct watch_state *state = watched->state;
     const struct backend_read_part *part = &state->call->read->parts[watched->part];
     struct partition *p = read_partition(state->call->read, watched->part);
-    int64_t end = partition_end(p);
+    const int64_t end = partition_acked_end(p);
     if (state->call->bytes_min <= 1)
         return end > part->offset && end > part->high_watermark;
     if (end <= part->offset)
@@ -89,6 +90,8 @@ static bool has_enough(struct watched_partition *watched) {
         return true;
 
     int64_t bytes = partition_bytes_after(p, part->offset);
+    if (end < partition_end(p)) /* these count after their producers' sync */
+        bytes -= partition_undurable_bytes(p);
     if (bytes > part->bytes_max)
         bytes = part->bytes_max;
     return sum_update(&state->bytes, &watched->bytes, bytes) >= state->call->bytes_min;

@@ -6,9 +6,11 @@
  */
 #include "base/clock.h"
 #include "iggy_server/command.h"
+#include "iggy_server/describe.h"
 #include "iggy_server/groups.h"
 #include "iggy_server/owner.h"
 #include "iggy_server/session.h"
+#include "net/loop.h"
 #include "store/store_offsets.h"
 
 /* The offset that a command is about, of cmd->topic. */
@@ -155,10 +157,31 @@ void command_delete_consumer_offset(struct command *cmd) {
     change_end(cmd, code, in->consumer.kind);
 }
 
+/* cmd->state: the response, without the end of the partition. */
+static void get_answer(struct command *cmd) {
+    struct iggy_get_consumer_offset_res *answer = cmd->state;
+    const struct partition *p = topic_partition(cmd->topic, (int32_t)answer->partition_id);
+    const int64_t end = p ? partition_visible_end(p) : 0;
+    answer->current_offset = end > 0 ? (uint64_t)end - 1 : 0;
+    command_answer(cmd, 0, answer);
+}
+
+/* A response, and its way from the work pool to the loop. */
+struct found_offset {
+    struct iggy_get_consumer_offset_res answer;
+    struct command *cmd;
+    struct op on_loop;
+};
+
+static void get_on_found(struct op *op) {
+    const struct found_offset *found = container_of(op, struct found_offset, on_loop);
+    const int32_t index = (int32_t)found->answer.partition_id;
+    describe_await_ends(found->cmd, index, index + 1, get_answer);
+}
+
 /* is_checked: the call does not block (store_offsets_are_checked). */
 static void get_offset(struct command *cmd, bool is_checked) {
     const struct iggy_get_consumer_offset_req *in = get_consumer_offset_in(cmd);
-    struct iggy_get_consumer_offset_res answer = {.found = true, .partition_id = in->partition.id};
     struct offset_target t;
     struct store_offset stored;
     uint32_t code = target_find(cmd, &in->consumer, &in->stream, &in->topic, in->partition.id, &t);
@@ -172,12 +195,20 @@ static void get_offset(struct command *cmd, bool is_checked) {
         command_not_found(cmd);
         return;
     }
-    if (!code && !st) {
-        int64_t end = partition_end(t.partition);
-        answer.current_offset = end > 0 ? (uint64_t)end - 1 : 0;
-        answer.stored_offset = (uint64_t)stored.offset;
+    if (code || st) {
+        command_refuse(cmd, code ? code : code_of_status(st));
+        return;
     }
-    command_answer(cmd, code ? code : code_of_status(st), &answer);
+
+    struct found_offset *found = command_array(cmd, struct found_offset, 1);
+    if (!found)
+        return;
+    found->answer = (struct iggy_get_consumer_offset_res){
+        .found = true, .partition_id = in->partition.id, .stored_offset = (uint64_t)stored.offset};
+    found->cmd = cmd;
+    cmd->state = &found->answer;
+    op_init(&found->on_loop, cmd->loop, get_on_found);
+    loop_post(&found->on_loop);
 }
 
 static void get_in_pool(struct work *w) {

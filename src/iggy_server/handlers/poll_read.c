@@ -122,7 +122,7 @@ static void poll_read(struct poll *p) {
     for (int32_t i = 0; i < p->parts_count; i++) {
         struct poll_part *part = &p->parts[i];
         struct backend_read_part *read = &p->read.parts[i];
-        part->end = part->code ? 0 : (uint64_t)partition_end(part->partition);
+        part->end = part->code ? 0 : (uint64_t)partition_acked_end(part->partition);
         read->topic = STR_NULL;
         read->id = topic_info(cmd->topic)->id;
         read->partition = (int32_t)part->partition_id;

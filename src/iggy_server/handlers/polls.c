@@ -126,12 +126,13 @@ static void poll_begin(struct poll *p) {
             .status = part->code ? ST_CANCELED : ST_OK,
             .kind = by_time    ? OFFSET_BY_APPEND
                     : by_count ? OFFSET_BY_COUNT
+                    : p->count == 0 ? OFFSET_LATEST
                                : OFFSET_EARLIEST,
             .append_us = part->strategy.value,
             .count = p->count,
             .offset = -1,
         };
-        look_up = look_up || (!part->code && (by_time || by_count || !partition_is_open(part->partition)));
+        look_up = look_up || (!part->code && (by_time || by_count || p->count == 0 || !partition_is_open(part->partition)));
     }
     if (poll_error(p)) {
         command_refuse(cmd, poll_error(p));
@@ -169,7 +170,7 @@ static void poll_on_offsets(struct op *op) {
     } else if (p->count == 0 || (has_no_match && p->deadline_ms == 0)) {
         assert(p->parts_count == 1);
         p->parts[0].end =
-            (uint64_t)(has_no_match ? searched->searched_end : partition_end(p->parts[0].partition));
+            (uint64_t)(has_no_match ? searched->searched_end : searched->offset);
         poll_finish(p, false);
     } else {
         poll_reserve(p);
@@ -251,8 +252,12 @@ void poll_finish(struct poll *p, bool found) {
 
 /* Without messages, the end from before the read. A later one would say that the read has missed a message. */
 static uint64_t part_current_offset(const struct poll_part *part) {
-    const uint64_t end = part->cut.count > 0 ? (uint64_t)partition_end(part->partition) : part->end;
-    return part->code || end == 0 ? 0 : end - 1;
+    if (part->code)
+        return 0;
+
+    const uint64_t visible_end = (uint64_t)partition_visible_end(part->partition);
+    const uint64_t end = part->cut.count > 0 || visible_end < part->end ? visible_end : part->end;
+    return end == 0 ? 0 : end - 1;
 }
 
 static void fetch_answer(struct poll *p) {

@@ -43,7 +43,7 @@ static enum status stats_add_store(struct store *store, struct iggy_get_stats_re
                 continue;
             out->segments_count += (uint32_t)partition_segments_count(p);
             out->messages_size_bytes += (uint64_t)partition_size_bytes(p);
-            out->messages_count += (uint64_t)(partition_end(p) - partition_start(p));
+            out->messages_count += (uint64_t)(partition_acked_end(p) - partition_start(p));
         }
     }
     topics_release(topics, topics_count);

@@ -36,20 +36,31 @@ static uint32_t describe_details(struct command *cmd, struct iggy_topic *topic,
                                  struct iggy_partition **partitions, uint32_t *partitions_count) {
     enum status st = describe_topic(cmd, cmd->topic, topic);
     *partitions_count = topic->partitions_count;
-    return code_of_status(st ? st : describe_partitions(cmd, *partitions_count, partitions));
+    if (!st)
+        st = describe_partitions(cmd, *partitions_count, partitions);
+
+    /* A gateway takes an unchanged count to mean that it knows these ends. */
+    topic->messages_count = 0;
+    for (uint32_t i = 0; !st && i < *partitions_count; i++)
+        topic->messages_count += (*partitions)[i].messages_count;
+    return code_of_status(st);
+}
+
+static void get_topic_answer(struct command *cmd) {
+    struct iggy_get_topic_res answer = {.found = true};
+    command_answer(cmd, describe_details(cmd, &answer.topic, &answer.partitions, &answer.partitions_count),
+                   &answer);
 }
 
 void command_get_topic(struct command *cmd) {
     const struct iggy_topic_req *in = get_topic_in(cmd);
-    struct iggy_get_topic_res answer = {.found = true};
     uint32_t code = command_open_topic(cmd, ACTION_SHOW_TOPIC, &in->stream, &in->topic);
-    if (!cmd->topic) {
+    if (!cmd->topic)
         command_not_found(cmd);
-        return;
-    }
-    if (!code)
-        code = describe_details(cmd, &answer.topic, &answer.partitions, &answer.partitions_count);
-    command_answer(cmd, code, &answer);
+    else if (code)
+        command_refuse(cmd, code);
+    else
+        describe_await_ends(cmd, 0, topic_partitions_count(cmd->topic), get_topic_answer);
 }
 
 static bool topic_entry(struct command *cmd, const void *item, struct page_entry *out) {
@@ -94,24 +105,28 @@ static bool partition_entry(struct command *, const void *item, struct page_entr
     return true;
 }
 
+static void get_partitions_answer(struct command *cmd) {
+    struct iggy_get_partitions_res answer = {.partitions_count = (uint32_t)topic_partitions_count(cmd->topic)};
+    uint32_t code = describe_partitions(cmd, answer.partitions_count, &answer.partitions) ? IGGY_ERR_ERROR : 0;
+    if (!code)
+        code = page_choose(
+            cmd, &get_partitions_in(cmd)->page,
+            &(struct page_list){answer.partitions, sizeof *answer.partitions, partition_entry, false},
+            &answer.partitions_count, &answer.next);
+    command_answer(cmd, code, &answer);
+}
+
 void command_get_partitions(struct command *cmd) {
     const struct iggy_get_partitions_req *in = get_partitions_in(cmd);
-    struct iggy_get_partitions_res answer = {.partitions = NULL};
     uint32_t code = command_open_topic(cmd, ACTION_SHOW_TOPIC, &in->stream, &in->topic);
     if (code == IGGY_ERR_TOPIC_ID_NOT_FOUND) /* as Iggy's own server */
         code = IGGY_ERR_STREAM_ID_NOT_FOUND;
     if (!code && in->page.name_part.len > 0)
         code = IGGY_ERR_INVALID_COMMAND;
-    if (!code) {
-        answer.partitions_count = (uint32_t)topic_partitions_count(cmd->topic);
-        code = describe_partitions(cmd, answer.partitions_count, &answer.partitions) ? IGGY_ERR_ERROR : 0;
-    }
-    if (!code)
-        code = page_choose(
-            cmd, &in->page,
-            &(struct page_list){answer.partitions, sizeof *answer.partitions, partition_entry, false},
-            &answer.partitions_count, &answer.next);
-    command_answer(cmd, code, &answer);
+    if (code)
+        command_refuse(cmd, code);
+    else
+        describe_await_ends(cmd, 0, topic_partitions_count(cmd->topic), get_partitions_answer);
 }
 
 /* SDKs of 0.12 ask for the route before they poll and send, so each of these permissions is sufficient. */
