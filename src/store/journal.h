@@ -68,10 +68,11 @@ struct journal {
     int32_t segments_count;
     struct journaled_segment segments[JOURNAL_ENTRIES_MAX];
 
-    pthread_mutex_t checkpoint_lock; /* held over a checkpoint; for the next three */
+    pthread_mutex_t checkpoint_lock; /* held over a checkpoint; for the next four */
     uint8_t *memory;                 /* owned */
     int32_t last_partitions_count;   /* of the round before */
     bool is_growth_refused;          /* that was reported, and no file was added since */
+    bool is_kept; /* the last checkpoint has found it needed for a repair */
     struct journal_syncs syncs;
     _Atomic int64_t retry_ms; /* monotonic; no checkpoint is due before this time */
 
@@ -96,7 +97,7 @@ MUST_USE enum status journal_open(struct store *s);
  */
 MUST_USE enum status journal_empty(struct store *s);
 
-/* The same at the end of the run, but no file stays. */
+/* The same at the end of the run, but no file stays. ST_CORRUPT: a repair needs the files, so all stay. */
 MUST_USE enum status journal_remove(struct store *s);
 
 /* Write whole pages to a file. Blocks. Statuses as file_status. */
@@ -113,6 +114,12 @@ void journal_close_current(struct journal *j);
  */
 MUST_USE enum status journal_sync_all(struct store *s, struct partition *const *partitions, int32_t count,
                                       void (*between)(struct store *s));
+
+/*
+ * journal_copies.c: read the records of all entries from their segments, before the journal's copy is deleted.
+ * ST_CORRUPT: some are corrupt there, which is reported. After other errors, records count as whole.
+ */
+MUST_USE enum status journal_check_segments(struct store *s, const struct journal_index *x);
 
 /* journal_index_apply for a segment of a partition that is being opened, with the files of earlier runs. */
 MUST_USE enum status journal_replay(const struct partition *p, int64_t segment_base, int64_t from, int fd,

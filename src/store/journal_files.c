@@ -17,6 +17,7 @@
 
 #define ZEROS_BYTES (256 * 1024)
 #define RETRY_MS    1000
+#define KEPT_RETRY_MS 60000 /* each check reads the whole journal */
 
 void journal_init(struct journal *j) {
     pthread_mutex_init(&j->write_lock, NULL);
@@ -86,6 +87,37 @@ static enum status sync_journaled(struct store *s, void (*between)(struct store 
     enum status st = list_partitions(s, partition_is_journaled, &list);
     if (!st)
         st = journal_sync_all(s, list.items, list.count, between);
+
+    partition_list_release(&list);
+    return st;
+}
+
+/* ST_CORRUPT: a repair needs these entries. A check that cannot be made keeps nothing. */
+static enum status check_entries(struct store *s, const struct journal_index *x) {
+    const enum status st = journal_check_segments(s, x);
+    s->journal.is_kept = st != ST_OK;
+    return st;
+}
+
+/* The same for the files of this run. */
+static enum status check_files(struct store *s) {
+    struct journal_index x = {0};
+    const enum status st = journal_index_load(&x, s->env.dir_fd) ? ST_OK : check_entries(s, &x);
+    journal_index_release(&x);
+    return st;
+}
+
+static bool has_damage(struct partition *p) {
+    struct store_damage damage;
+    return partition_damage(p, &damage);
+}
+
+/* A checkpoint must be cheap, so it checks the segments only after a read has met corruption. */
+static enum status check_files_after_damage(struct store *s) {
+    struct partition_list list = {0};
+    enum status st = list_partitions(s, has_damage, &list);
+    if (!st && list.count > 0)
+        st = check_files(s);
 
     partition_list_release(&list);
     return st;
@@ -181,6 +213,8 @@ static enum status remove_earlier(struct store *s) {
         if (!partition_deleted(list.items[i]) && list.items[i]->lacks_segment)
             st = ST_CORRUPT;
     partition_list_release(&list);
+    if (!st)
+        st = check_entries(s, &j->earlier);
 
     for (int32_t i = 0; !st && i < j->earlier.files_count; i++)
         st = remove_name(s, j->earlier.files[i].name);
@@ -404,6 +438,8 @@ static enum status recycle_closed(struct store *s) {
     atomic_fetch_add(&j->round, 1);
 
     enum status st = sync_journaled(s, resize_after_news);
+    if (!st)
+        st = check_files_after_damage(s);
     for (int i = 0; !st && i < count; i++)
         st = recycle(s, closed[i]);
     return st;
@@ -445,6 +481,7 @@ enum status store_journal_checkpoint(struct store *s) {
     struct journal *j = &s->journal;
     pthread_mutex_lock(&j->checkpoint_lock);
     atomic_store(&j->has_news, false);
+    j->is_kept = false;
 
     enum status st = remove_earlier(s);
     if (!st)
@@ -458,7 +495,7 @@ enum status store_journal_checkpoint(struct store *s) {
 
     const bool must_retry = st || lacks_first_files(j);
     if (must_retry)
-        atomic_store(&j->retry_ms, clock_ms() + RETRY_MS);
+        atomic_store(&j->retry_ms, clock_ms() + (j->is_kept ? KEPT_RETRY_MS : RETRY_MS));
     if (must_retry || needs_checkpoint(s))
         atomic_store(&j->has_news, true);
     pthread_mutex_unlock(&j->checkpoint_lock);
@@ -489,6 +526,8 @@ enum status journal_remove(struct store *s) {
         return st;
 
     st = sync_journaled(s, NULL);
+    if (!st)
+        st = check_files(s);
     for (int i = 0; !st && i < JOURNAL_FILES_MAX; i++)
         if (j->files[i].fd >= 0)
             st = remove_file(s, &j->files[i]);

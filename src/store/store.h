@@ -56,6 +56,9 @@ struct store_settings {
     /* Optional, and as the last one: the journal needs a further file, and has not got it. Once until it grows. */
     void (*on_journal_stunted)(const char *data_dir, const char *cause);
 
+    /* Optional, and as the last one: the journal stays, because it has records that are corrupt in this file. */
+    void (*on_journal_kept)(const char *path);
+
     /* Optional, and as the last one: more than files_max partitions have got appends in this run. Only once. */
     void (*on_files_exceeded)(int32_t files_max);
 };

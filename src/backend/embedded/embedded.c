@@ -163,6 +163,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
         .on_restore_ended = report_restore,
         .on_read_failure = report_read_failure,
         .on_journal_stunted = report_journal_stunted,
+        .on_journal_kept = report_journal_kept,
         .on_files_exceeded = report_files_exceeded,
     };
     st = store_open(&store, &b->store, error);

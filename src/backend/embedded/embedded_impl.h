@@ -324,8 +324,8 @@ void report_failure(const struct topic *t, const struct partition *p, const char
 void report_blocked_retention(const struct topic *t, struct partition *p, int64_t retention_ms);
 
 /*
- * The field `solution` of the lines about corrupt records. The backup comes first, because a stop deletes the
- * journal, which may have their only good copy.
+ * The field `solution` of the lines about corrupt records. The backup comes first, because it saves
+ * what the journal has of them, and shows what else is corrupt.
  */
 #define REPAIR_SOLUTION                                                                                 \
     "with the server's settings, run iggy-gateway-kafka backup NEW_DIR, and only then stop the server " \
@@ -336,6 +336,9 @@ void report_read_failure(const char *path, const char *cause, bool is_rebuilt);
 
 /* store_settings.on_journal_stunted. */
 void report_journal_stunted(const char *data_dir, const char *cause);
+
+/* store_settings.on_journal_kept. */
+void report_journal_kept(const char *path);
 
 /* store_settings.on_files_exceeded. */
 void report_files_exceeded(int32_t files_max);

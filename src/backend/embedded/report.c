@@ -63,6 +63,11 @@ void report_journal_stunted(const char *data_dir, const char *cause) {
                      LTEXT("folder", data_dir), LTEXT("cause", cause));
 }
 
+void report_journal_kept(const char *path) {
+    log_line_limited(LOG_ERROR, "store", "the journal is kept for a repair, because a segment is damaged",
+                     LTEXT("file", path), LTEXT("solution", "stop the server and run " STORE_REPAIR_COMMAND));
+}
+
 void report_files_exceeded(int32_t files_max) {
     log_line(LOG_WARN, "store", "more partitions are written than the limit on open files keeps open",
              LINT("allowed", files_max));
