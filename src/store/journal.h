@@ -34,7 +34,7 @@ struct journal_file {
 
 /* A segment in the block that is being filled. */
 struct journaled_segment {
-    struct segment *segment; /* referenced */
+    struct segment *segment;     /* referenced */
     struct partition *partition; /* borrowed */
     int64_t end, end_offset;     /* the position and the offset after its entry */
 };
@@ -72,7 +72,7 @@ struct journal {
     uint8_t *memory;                 /* owned */
     int32_t last_partitions_count;   /* of the round before */
     bool is_growth_refused;          /* that was reported, and no file was added since */
-    bool is_kept; /* the last checkpoint has found it needed for a repair */
+    bool is_kept;                    /* the last checkpoint has found it needed for a repair */
     struct journal_syncs syncs;
     _Atomic int64_t retry_ms; /* monotonic; no checkpoint is due before this time */
 

@@ -48,7 +48,8 @@ static bool run_is_corrupt(const struct journal_index *x, struct entry_run run, 
 
     if (offset < partition_start(p))
         offset = partition_start(p);
-    const int64_t bytes = (int64_t)run.last->range.position + run.last->range.bytes - run.first->range.position;
+    const int64_t bytes =
+        (int64_t)run.last->range.position + run.last->range.bytes - run.first->range.position;
     enum status st = ST_OK;
     while (!st && offset < end) {
         if (offset >= partition_end(p)) /* a recovery has stopped at corruption */

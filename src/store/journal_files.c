@@ -15,8 +15,8 @@
 #include "store/partition.h"
 #include "store/store_impl.h"
 
-#define ZEROS_BYTES (256 * 1024)
-#define RETRY_MS    1000
+#define ZEROS_BYTES   (256 * 1024)
+#define RETRY_MS      1000
 #define KEPT_RETRY_MS 60000 /* each check reads the whole journal */
 
 void journal_init(struct journal *j) {
@@ -213,7 +213,7 @@ static enum status remove_earlier(struct store *s) {
         if (!partition_deleted(list.items[i]) && list.items[i]->lacks_segment)
             st = ST_CORRUPT;
     partition_list_release(&list);
-    if (!st)
+    if (!st && !s->accepts_loss) /* a damaged journal would stop the next start again */
         st = check_entries(s, &j->earlier);
 
     for (int32_t i = 0; !st && i < j->earlier.files_count; i++)

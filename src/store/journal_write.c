@@ -178,8 +178,8 @@ static enum status add_entry(struct journal *j, struct partition *p, struct segm
     count_partition(j, p);
     journal_entry_write(entry, range);
     j->block_used = used;
-    j->segments[j->segments_count++] =
-        (struct journaled_segment){segment_ref(segment), p, (int64_t)range->position + range->bytes, end_offset};
+    j->segments[j->segments_count++] = (struct journaled_segment){
+        segment_ref(segment), p, (int64_t)range->position + range->bytes, end_offset};
     return ST_OK;
 }
 

@@ -388,7 +388,8 @@ static enum status read_from(struct partition *p, const struct read_query *q, st
     return st;
 }
 
-static enum status read_in_log(struct partition *p, struct read_query *q, bool is_for_client, struct store_read *out) {
+static enum status read_in_log(struct partition *p, struct read_query *q, bool is_for_client,
+                               struct store_read *out) {
     *out = (struct store_read){0};
     if (atomic_load(&p->deleted))
         return ST_NOT_FOUND;
@@ -410,11 +411,12 @@ static enum status read_in_log(struct partition *p, struct read_query *q, bool i
 
 enum status partition_read(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
                            struct store_read *out) {
-    return read_in_log(p, &(struct read_query){.offset = offset, .bytes_max = bytes_max, .wait = wait}, false, out);
+    return read_in_log(p, &(struct read_query){.offset = offset, .bytes_max = bytes_max, .wait = wait}, false,
+                       out);
 }
 
-enum status partition_read_visible(struct partition *p, int64_t offset, int64_t bytes_max, bool is_strict, bool wait,
-                                  struct store_read *out) {
+enum status partition_read_visible(struct partition *p, int64_t offset, int64_t bytes_max, bool is_strict,
+                                   bool wait, struct store_read *out) {
     struct read_query q = {.offset = offset, .bytes_max = bytes_max, .wait = wait, .is_strict = is_strict};
     return read_in_log(p, &q, true, out);
 }

@@ -26,7 +26,7 @@ struct store_settings {
     int64_t segment_bytes; /* seal a segment before an append that would exceed this */
     int64_t segment_ms;    /* or when its first batch is older than this; <= 0: never */
     int32_t files_max;     /* unused active segments that stay open; the least recently used one is closed */
-    bool hides_unsynced; /* partition_visible_end is the end of the durable records */
+    bool hides_unsynced;   /* partition_visible_end is the end of the durable records */
     /* Memory beside each partition for the caller (partition_user). The functions may be NULL. */
     size_t user_bytes;
     void (*user_init)(void *user);    /* on zeroed memory, before the partition can be found */

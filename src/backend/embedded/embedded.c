@@ -220,9 +220,8 @@ static struct store_retention topic_retention(struct embedded *b, const struct t
     if (!rules.deletes || store_is_paused(b->store))
         return (struct store_retention){.ms = -1, .bytes = -1};
 
-    return (struct store_retention){.ms = rules.retention_ms,
-                                    .bytes = rules.retention_bytes,
-                                    .appended_ms = append_time_at};
+    return (struct store_retention){
+        .ms = rules.retention_ms, .bytes = rules.retention_bytes, .appended_ms = append_time_at};
 }
 
 static void partition_upkeep(struct embedded *b, struct topic *t, struct partition *p, void *) {

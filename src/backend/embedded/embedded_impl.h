@@ -213,10 +213,11 @@ MUST_USE enum status stream_change_settle(struct embedded *b);
 struct partition_writer {
     pthread_mutex_t lock;        /* for the next seven; never held over I/O */
     struct link queue, unsynced; /* append_item: to write; written and to sync */
-    struct link readers; /* awaited_end, see sync.c */
+    struct link readers;         /* awaited_end, see sync.c */
     struct link watchers;        /* watched_partition, see watch.c */
     bool is_writing, is_syncing; /* a job is queued or runs */
     bool write_waits;            /* the write job has ended, and the sync job submits it again */
+    _Atomic bool has_producers;  /* the sync job does not only serve readers */
     struct work write_work, sync_work;
     struct op write_op;       /* the write job while it is on a loop */
     struct link syncing;      /* append_item: taken from unsynced by the sync job */
@@ -225,6 +226,7 @@ struct partition_writer {
     struct topic *write_topic, *sync_topic; /* held while is_writing, is_syncing */
     _Atomic int failure;                    /* enum status of the last append, for embedded_check */
     _Atomic int64_t failure_ms;             /* when an append last failed */
+    _Atomic int64_t awaited_ms;             /* monotonic; when a reader's wait for a sync last ended */
     int64_t next_blocked_report_ms;         /* only for report_blocked_retention */
     struct work writeback_work;
     struct topic *_Atomic writeback_topic; /* held while that work is queued or runs; otherwise NULL */

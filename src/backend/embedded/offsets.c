@@ -1,4 +1,4 @@
-/* Finding offsets, by time or at the ends of a partition. A result waits until it is visible (D2-55). */
+/* Finding offsets, by time or at the ends of a partition. A result waits until it is visible (D2-120). */
 #include <sys/param.h>
 
 #include "backend/embedded/append_time.h"
@@ -213,7 +213,8 @@ static enum work_kind offsets_work_kind(struct embedded *b, const struct backend
 }
 
 void embedded_offsets(struct backend *b, struct backend_offsets *call) {
-    struct offsets_job *job = mem_take_zeroed(1, sizeof *job + (size_t)call->parts_count * sizeof job->parts[0]);
+    struct offsets_job *job =
+        mem_take_zeroed(1, sizeof *job + (size_t)call->parts_count * sizeof job->parts[0]);
     op_start(&call->op, NULL);
     if (!job) {
         PARTS_FAIL(call, ST_UNAVAILABLE);

@@ -9,10 +9,11 @@
  * more than about 1 MiB of one partition from the store. Such a part counts as cold, even if it is cached.
  *
  * If a part needs records that were acknowledged without a sync, the rest of the pass only starts the syncs of
- * such parts. When they have ended, a second pass begins with that part (D2-55).
+ * such parts. When they have ended, a second pass begins with that part (D2-120).
  */
 #include "backend/embedded/convert.h"
 #include "backend/embedded/embedded_impl.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "net/reservation.h"
 
@@ -24,8 +25,12 @@
 /* A smaller read takes too little time to be worth doing ahead. */
 #define AHEAD_BYTES_MIN ((int64_t)128 << 10)
 
-/* A reader with so much more to read than its response can take waits for no sync. */
+/*
+ * A reader with so much more to read than its response can take waits for no sync, if another wait has ended
+ * so recently. With one response for each sync, it could never catch up with a busy producer.
+ */
 #define BACKLOG_BYTES_MIN ((int64_t)1 << 20)
+#define BACKLOG_PAUSE_MS  100
 
 /* Where a part is read, and its records. */
 struct read_source {
@@ -35,9 +40,9 @@ struct read_source {
     struct read_source *bucket, *chain; /* a hash table of the first ones, with a bucket in each source */
     bool may_have_data;                 /* in the rest. Most parts of a wide read have no new records */
     struct store_read data;
-    struct bytes *records;     /* owned: the part's slices, if nothing was converted */
-    struct read_out converted; /* otherwise */
-    struct page_loan *loan;    /* owned; instead of the three above, if the records are shared */
+    struct bytes *records;      /* owned: the part's slices, if nothing was converted */
+    struct read_out converted;  /* otherwise */
+    struct page_loan *loan;     /* owned; instead of the three above, if the records are shared */
     struct awaited_end awaited; /* offset 0: this read has not waited for the partition */
 };
 
@@ -287,12 +292,14 @@ static int64_t part_end_to_await(const struct backend_read *r, const struct back
     const int64_t acked_end = partition_acked_end(p), visible_end = partition_visible_end(p);
     if (acked_end <= visible_end || part->offset < partition_start(p) || part->offset > partition_end(p))
         return 0;
-    if (part->offset >= visible_end)
+    if (part->offset >= visible_end ||
+        clock_ms() - atomic_load(&writer_of(p)->awaited_ms) >= BACKLOG_PAUSE_MS)
         return acked_end;
 
     /* In the files, small batches take up to twice their size. */
     const int64_t room = r->bytes_max < part->bytes_max ? r->bytes_max : part->bytes_max;
-    const int64_t backlog = partition_bytes_after(p, part->offset) - partition_bytes_after(p, visible_end - 1);
+    const int64_t backlog =
+        partition_bytes_after(p, part->offset) - partition_bytes_after(p, visible_end - 1);
     return backlog > 2 * room + BACKLOG_BYTES_MIN ? 0 : acked_end;
 }
 

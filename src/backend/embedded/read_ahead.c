@@ -41,8 +41,10 @@ static struct prefetched_records records_read(struct read_ahead *a, struct topic
     struct prefetched_records records = {0};
 
     /* A read that reached the end of the log would lack the records that are appended until the Fetch. */
-    const int64_t hidden_bytes = partition_bytes_after(next->partition, partition_visible_end(next->partition));
-    if (partition_bytes_after(next->partition, next->offset) - hidden_bytes <= next->bytes_max || !room_take(a))
+    const int64_t hidden_bytes =
+        partition_bytes_after(next->partition, partition_visible_end(next->partition));
+    if (partition_bytes_after(next->partition, next->offset) - hidden_bytes <= next->bytes_max ||
+        !room_take(a))
         return records;
 
     records.topic = topic_ref(t);

@@ -6,7 +6,7 @@
  *           \                               | bulk, refused, or failed              |
  *            +------------------------------+-> sync_run: sync the segment ---------+
  *
- * Readers see only durable records (D2-55). One that needs others waits for the same job, and starts it if
+ * Readers see only durable records (D2-120). One that needs others waits for the same job, and starts it if
  * there is none.
  *
  * While requests are gathered (gathering.h), every job passes through the queue, where journal_run delays it.
@@ -64,9 +64,9 @@ static void sync_measure(struct embedded *b, int64_t began_us, bool had_bytes) {
 static bool is_bulk(const struct partition_writer *w) {
     const int32_t count = atomic_load(&w->backend->syncing_count);
     assert(count > 0);
-    const int64_t several_bytes = gathering_has_slow_backlog(&w->backend->journal.gathering)
-                                      ? BULK_BYTES_SLOW_DISK
-                                      : BULK_BYTES_SEVERAL;
+    const bool is_slow =
+        atomic_load(&w->has_producers) && gathering_has_slow_backlog(&w->backend->journal.gathering);
+    const int64_t several_bytes = is_slow ? BULK_BYTES_SLOW_DISK : BULK_BYTES_SEVERAL;
     return partition_undurable_bytes(w->partition) > (count > 1 ? several_bytes : BULK_BYTES_ALONE);
 }
 
@@ -138,6 +138,7 @@ static bool sync_begin(struct embedded *b, struct topic *t, struct partition *p,
     if (written) {
         gathering_add(&b->journal.gathering, items_weight(written), has_urgent(written));
         list_move_all(&w->unsynced, written);
+        atomic_store(&w->has_producers, true);
     }
 
     const bool is_new = sync_claim(b, t, p, is_wide);
@@ -192,6 +193,7 @@ static void readers_release(struct partition_writer *w, enum status st) {
         struct awaited_end *end = container_of(l, struct awaited_end, link);
         l = l->next;
         if (st || end->offset <= visible_end) {
+            atomic_store(&w->awaited_ms, clock_ms());
             list_remove(&end->link);
             sync_wait_count_down(end->wait);
         }
@@ -225,6 +227,7 @@ static void sync_end(struct partition_writer *w, enum status st) {
     const bool has_more = w->is_syncing = !list_empty(&w->unsynced) || !list_empty(&w->readers);
     const bool write_waits = w->write_waits;
     w->write_waits = false;
+    atomic_store(&w->has_producers, !list_empty(&w->unsynced));
     if (!has_more)
         atomic_fetch_sub(&w->backend->syncing_count, 1);
     pthread_mutex_unlock(&w->lock);

@@ -129,8 +129,8 @@ static enum status measure_topic(struct embedded *b, struct topic *t, struct bac
         /* A partition has no size until it is open. All are opened soon after the start. */
         if (!partition_is_open(p) && !atomic_load(&b->stopping))
             (void)partition_open(p, NULL); /* upkeep logs errors */
-        out->partitions[out->partitions_count] =
-            (struct backend_partition_usage){partition_start(p), partition_acked_end(p), partition_size_bytes(p)};
+        out->partitions[out->partitions_count] = (struct backend_partition_usage){
+            partition_start(p), partition_acked_end(p), partition_size_bytes(p)};
         out->records +=
             out->partitions[out->partitions_count].end - out->partitions[out->partitions_count].start;
         out->size_bytes += partition_size_bytes(p);

@@ -124,15 +124,16 @@ static void poll_begin(struct poll *p) {
             .id = topic_info(cmd->topic)->id,
             .partition = (int32_t)part->partition_id,
             .status = part->code ? ST_CANCELED : ST_OK,
-            .kind = by_time    ? OFFSET_BY_APPEND
-                    : by_count ? OFFSET_BY_COUNT
+            .kind = by_time         ? OFFSET_BY_APPEND
+                    : by_count      ? OFFSET_BY_COUNT
                     : p->count == 0 ? OFFSET_LATEST
-                               : OFFSET_EARLIEST,
+                                    : OFFSET_EARLIEST,
             .append_us = part->strategy.value,
             .count = p->count,
             .offset = -1,
         };
-        look_up = look_up || (!part->code && (by_time || by_count || p->count == 0 || !partition_is_open(part->partition)));
+        look_up = look_up || (!part->code &&
+                              (by_time || by_count || p->count == 0 || !partition_is_open(part->partition)));
     }
     if (poll_error(p)) {
         command_refuse(cmd, poll_error(p));
@@ -169,8 +170,7 @@ static void poll_on_offsets(struct op *op) {
         command_refuse(p->cmd, poll_error(p));
     } else if (p->count == 0 || (has_no_match && p->deadline_ms == 0)) {
         assert(p->parts_count == 1);
-        p->parts[0].end =
-            (uint64_t)(has_no_match ? searched->searched_end : searched->offset);
+        p->parts[0].end = (uint64_t)(has_no_match ? searched->searched_end : searched->offset);
         poll_finish(p, false);
     } else {
         poll_reserve(p);

@@ -106,8 +106,10 @@ static bool partition_entry(struct command *, const void *item, struct page_entr
 }
 
 static void get_partitions_answer(struct command *cmd) {
-    struct iggy_get_partitions_res answer = {.partitions_count = (uint32_t)topic_partitions_count(cmd->topic)};
-    uint32_t code = describe_partitions(cmd, answer.partitions_count, &answer.partitions) ? IGGY_ERR_ERROR : 0;
+    struct iggy_get_partitions_res answer = {.partitions_count =
+                                                 (uint32_t)topic_partitions_count(cmd->topic)};
+    uint32_t code =
+        describe_partitions(cmd, answer.partitions_count, &answer.partitions) ? IGGY_ERR_ERROR : 0;
     if (!code)
         code = page_choose(
             cmd, &get_partitions_in(cmd)->page,

@@ -125,6 +125,8 @@ def compare_records(machine, model, learns):
             batch.offset = offset
             if batch.state == SENT:
                 batch.state = WRITTEN
+        if learns and not machine.is_shaky():
+            partition.make_durable(end)  # what a reader has seen must survive a power cut
 
 
 def compare_all(machine, model, learns=True):

@@ -143,6 +143,7 @@ def test_the_journal_repairs_a_segment_and_is_then_deleted(watched):
     (segment,) = data.glob("topics/*/*/0/*.log")
     watched.server.kill()
 
+    journals = set(data.glob("journal-*"))
     flip(segment, segment.stat().st_size - 1)
     watched.check_after_start()
-    wait_until(lambda: not any(data.glob("journal-*")), "the journal of the last run stays", PATIENCE_S)
+    wait_until(lambda: not journals & set(data.glob("journal-*")), "the journal of the last run stays", PATIENCE_S)

@@ -1,4 +1,4 @@
-"""What Kafka and Iggy consumers get after a crash has removed records that they had read."""
+"""What Kafka and Iggy consumers get after a crash has removed records that they had read, as FSYNC=never allows."""
 
 import os
 import struct
@@ -50,7 +50,7 @@ def restart(server, segment_bytes):
 
 @pytest.fixture
 def server():
-    with deployment("embedded", iggy=True) as started:
+    with deployment("embedded", iggy=True, FSYNC="never") as started:
         create(started.bootstrap, "t", 1)
         yield started
 

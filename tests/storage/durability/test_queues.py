@@ -3,6 +3,7 @@
 import contextlib
 import os
 import struct
+from pathlib import Path
 
 import pytest
 
@@ -65,6 +66,14 @@ class Site:
             for part in answer.get("res") or pparts(answer).values():
                 done(part)
 
+    def await_journal(self):
+        def is_used():
+            value = os.urandom(16)
+            write(self.conn, "small", [value], 1)
+            return any(value in path.read_bytes() for path in Path(self.server.data).glob("journal-*"))
+
+        wait_until(is_used, "the journal is not used")
+
     def store_iggy_offset(self, topic):
         client = Client(self.server, P12)
         self.stack.callback(client.close)
@@ -95,6 +104,7 @@ def of_bulk(*parts, **fields):
 
 def test_small_requests_pass_the_first_syncs_of_many_partitions(start):
     site = start("held_syncs")
+    site.await_journal()  # the reader of a record with acks=1 needs a sync
     parts = [{"p": partition, "rec": RECORD} for partition in range(SYNC_THREADS)]
     site.hold("Produce", 7, [of_bulk(*parts, acks=-1, timeout=600_000)], SYNC_THREADS)
 

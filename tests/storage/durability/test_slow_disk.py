@@ -31,18 +31,18 @@ def answered(answer):
     return answer
 
 
-def write_and_read(conn, offset):
-    """A record with acks=1, and a Fetch of it."""
-    (part,) = pparts(answered(produce(conn, [("plain", 0, batch([(None, VALUE)]))], acks=1))).values()
-    assert (part["err"], part["base"]) == (0, offset)
-    (part,) = pparts(answered(fetch(conn, [("plain", 0, offset)]))).values()
+def write_and_read(conn, partition):
+    """A record with acks=1, and a Fetch of partition 0, whose record the first call makes durable."""
+    (part,) = pparts(answered(produce(conn, [("plain", partition, batch([(None, VALUE)]))], acks=1))).values()
+    assert (part["err"], part["base"]) == (0, 0)
+    (part,) = pparts(answered(fetch(conn, [("plain", 0, 0)]))).values()
     assert len(part["rec"]) > len(VALUE)
 
 
 def test_slow_syncs_and_catalog_changes_delay_no_other_producer_or_consumer(held, tmp_path):
     with deployment("embedded", tmp_path, THREADS=1) as server:
         conn = Conn(server.bootstrap, timeout=PATIENCE_S)
-        mktopic(conn, "plain", cfg={"max.message.bytes": "2000000"})
+        mktopic(conn, "plain", 2, cfg={"max.message.bytes": "2000000"})
         mktopic(conn, "synced", SYNCED)
         write_and_read(conn, 0)
 
@@ -80,22 +80,25 @@ def test_a_server_that_shuts_down_is_not_ready(held, tmp_path):
         assert server.process.wait(PATIENCE_S) == 0
 
 
-def test_the_refusal_of_a_repeated_part_waits_for_the_sync_of_its_first_attempt(held, tmp_path):
-    """Polls show the unsynced batch, so a gateway would acknowledge it after the refusal (L-45)."""
+def test_a_retry_is_refused_and_polls_show_its_first_attempt_only_after_the_sync(held, tmp_path):
+    """After the refusal, a gateway looks for the batch, which polls show only after its sync (L-45)."""
     with deployment("embedded", tmp_path, iggy=True) as server:
         first, second = Topic(Session(server.iggy_address)), Topic(Session(server.iggy_address))
         first.create(1, [(b"durability", 2, b"persisted")])
         assert first.send(0, sequence=0) == 0
 
+        (segment,) = tmp_path.glob("**/0/*.log")
         held.touch()
         try:
             first.begin_send(0, sequence=1, count=2)
-            wait_until(lambda: second.poll(0) == [0, 1, 2], "the first attempt")
+            wait_until(lambda: segment.read_bytes().count(b"IGKB") == 2, "the first attempt")
 
             retry = second.begin_send(0, sequence=1)
             second.begin_send(0, sequence=3)
-            wait_until(lambda: second.poll(0) == [0, 1, 2, 3], "the batch behind the retry")
+            wait_until(lambda: segment.read_bytes().count(b"IGKB") == 3, "the batch behind the retry")
+            assert second.poll(0) == [0]
             assert retry not in second.session.replies
         finally:
             held.unlink()
         assert refusal(second.session.end, retry) == 92
+        assert second.poll(0)[:3] == [0, 1, 2]

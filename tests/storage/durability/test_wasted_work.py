@@ -165,7 +165,6 @@ def test_no_append_waits_for_the_start_of_writeback_until_much_is_dirty(counted)
 
         for _ in range(33):
             store(conn, data, 1, acks=1)
-        assert pparts(fetch(conn, [("t", 0, 41)]))["t", 0]["rec"][16:] == data[16:]
         assert counted.calls("writeback") == ["syncs"]
 
         send(conn, data, 0, acks=1)
@@ -173,6 +172,7 @@ def test_no_append_waits_for_the_start_of_writeback_until_much_is_dirty(counted)
         assert counted.calls("writeback") == ["syncs", "records"]
         held.unlink()
         assert perr(conn.recv())["err"] == 0
+        assert pparts(fetch(conn, [("t", 0, 42)]))["t", 0]["rec"][16:] == data[16:]
 
 
 def test_the_work_pool_wakes_its_threads_without_its_lock(counted):

@@ -161,7 +161,7 @@ def test_damage_in_records_that_a_stop_has_left_synced_is_not_cut_off(start, tmp
 
 
 def read_unsynced_records(server):
-    """A member that has read 10 synced records and 90 others, and the size of the synced ones."""
+    """A member that has read 100 records, and the size of the first 10. The server must not sync for readers."""
     server.create("t")
     server.store("t", batch(n=10))
     synced_bytes = server.segments()[0].stat().st_size
@@ -172,7 +172,7 @@ def read_unsynced_records(server):
 
 
 def test_members_join_again_when_a_volume_comes_back_without_its_unsynced_records(start):
-    server = start()
+    server = start(FSYNC="never")
     member, synced_bytes = read_unsynced_records(server)
     server.kill()
 
@@ -189,7 +189,7 @@ def test_members_join_again_when_a_volume_comes_back_without_its_unsynced_record
 )
 def test_members_join_again_after_their_file_system_was_shut_down(start, volume, kind, end):
     disk = volume(kind)
-    server = start(disk)
+    server = start(disk, FSYNC="never")
     member, _ = read_unsynced_records(server)
 
     volumes.shut_down(disk.path)
