@@ -227,6 +227,18 @@ TEST(the_search_for_a_forgotten_producer_ends_at_the_reach_of_its_batch) {
     rig_close(&rig);
 }
 
+TEST(an_idle_producer_gets_its_alias_only_from_a_search) {
+    struct last_batches l = {0};
+    struct batch_attempt a = {.sequence = 5, .count = 1, .connection = 1, .term = 1, .now_us = 1, .alias = 5};
+    last_batches_stamped(&l, &a, 0);
+
+    a.sequence = 6;
+    a.now_us = ALIAS_IDLE_US;
+    CHECK_EQ(last_batches_alias(&l, &a), 5);
+    a.now_us++;
+    CHECK_EQ(last_batches_alias(&l, &a), 0);
+}
+
 TEST(an_alias_ends_before_the_sequence_returns_to_its_start) {
     CHECK_EQ(alias_continue(0, ALIAS_RECORDS_MAX + 5), 0);
     CHECK_EQ(alias_continue(5, ALIAS_RECORDS_MAX + 4), 5);

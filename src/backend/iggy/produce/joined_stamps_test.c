@@ -12,6 +12,8 @@
 #define RECORDS 3
 #define WAITING 3 /* batches behind a write in flight */
 
+#define TURN_PAGES (TAIL_BYTES_MAX >> 18) /* that a search reads before it may pause */
+
 static struct bridge_rig rig;
 static uint64_t connection;
 
@@ -193,16 +195,63 @@ TEST(a_search_after_a_refusal_reads_again_what_an_earlier_one_has_read) {
     rig_close(&rig);
 }
 
-TEST(a_joined_batch_is_found_for_five_minutes_behind_any_number_of_pages) {
+TEST(a_joined_batch_is_found_at_once_behind_five_minutes_of_any_size_or_few_pages_of_any_age) {
     for (int is_late = 0; is_late < 2; is_late++) {
         leave_join_in_doubt(FAKE_UNCERTAIN);
-        write_later(0, 2 * (TAIL_BYTES_MAX >> 18));
-        write_later(TAIL_AGE_US + (uint64_t)is_late, 2);
+        write_later(0, is_late ? 10 : 2 * TURN_PAGES);
+        write_later(is_late ? 100 * TAIL_AGE_US : TAIL_AGE_US, 2);
         metadata_invalidate(rig.bridge, STR("t"));
 
-        retry(1, is_late ? ST_BAD_SEQUENCE : ST_OK);
+        retry(1, ST_OK);
         rig_close(&rig);
     }
+}
+
+/* A search reads these messages in three turns. */
+static void write_for_hours(void) {
+    for (int i = 0; i < 5; i++)
+        write_later(10 * TAIL_AGE_US, TURN_PAGES / 2);
+    metadata_invalidate(rig.bridge, STR("t"));
+}
+
+TEST(a_long_search_pauses_and_each_retry_continues_it) {
+    for (int restarts = 0; restarts < 2; restarts++) {
+        leave_join_in_doubt(FAKE_UNCERTAIN);
+        write_for_hours();
+        if (restarts)
+            rig_restart(&rig, IGGY_NEWEST);
+
+        const int before = fake_polls_count(&rig.server);
+        retry(1, ST_TIMED_OUT);
+        retry(1, ST_TIMED_OUT);
+        for (int32_t number = 1; number <= WAITING; number++)
+            retry(number, ST_OK);
+        CHECK(fake_polls_count(&rig.server) - before < 3 * TURN_PAGES);
+        rig_close(&rig);
+    }
+}
+
+TEST(a_gap_is_refused_only_when_the_search_has_reached_its_producer) {
+    leave_join_in_doubt(FAKE_UNCERTAIN);
+    write_for_hours();
+
+    retry(5, ST_TIMED_OUT);
+    retry(5, ST_TIMED_OUT);
+    retry(5, ST_BAD_SEQUENCE);
+    rig_close(&rig);
+}
+
+TEST(the_late_retry_of_a_forgotten_producer_is_found) {
+    leave_join_in_doubt(FAKE_UNCERTAIN);
+    write_for_hours();
+    fake_lock(&rig.server);
+    rig.server.producers_count = 0;
+    fake_unlock(&rig.server);
+
+    retry(2, ST_TIMED_OUT);
+    retry(2, ST_TIMED_OUT);
+    retry(2, ST_OK);
+    rig_close(&rig);
 }
 
 TEST(a_joined_batch_that_iggy_lacks_is_not_acknowledged) {
@@ -257,11 +306,30 @@ TEST(the_search_for_a_joined_batch_serves_the_retry_after_a_timeout) {
     struct last_batches l = {0};
     const struct partition_tail tail = {.end = 1000, .end_us = 2};
     struct batch_attempt a = {.sequence = 5, .count = 1, .arrived_us = 1, .refused_us = 1};
-    last_batches_searched(&l, &(struct last_batches){0}, (struct number_range){0, 900}, 5, 0);
+    last_batches_searched(&l, &(struct last_batches){0},
+                          &(struct refused_search){{0, 900}, .last_sequence = 5});
 
     CHECK_EQ(last_batches_explain(&l, &tail, &a), ATTEMPT_READ_TAIL);
     CHECK_EQ(a.wanted.from, 900);
     a.sequence = 4;
     CHECK_EQ(last_batches_explain(&l, &tail, &a), ATTEMPT_READ_TAIL);
     CHECK_EQ(a.wanted.from, 0);
+}
+
+/* A batch of an alias has no reach once Iggy has refused that alias too, but each retry begins with one. */
+TEST(a_search_continues_with_its_own_reach) {
+    struct last_batches l = {0};
+    const struct partition_tail tail = {.end = 1000, .end_us = 4};
+    struct batch_attempt a = {
+        .sequence = 5, .count = 1, .arrived_us = 3, .refused_us = 3, .reach_wall_us = 9};
+    last_batches_searched(&l, &(struct last_batches){0},
+                          &(struct refused_search){{400, 900}, {0, 400}, 5, .ended_us = 2});
+
+    CHECK_EQ(last_batches_explain(&l, &tail, &a), ATTEMPT_READ_TAIL);
+    CHECK(a.resumes && a.wanted.until == 400 && a.wanted_wall_us == 0);
+
+    last_batches_searched(&l, &(struct last_batches){0},
+                          &(struct refused_search){{0, 400}, .last_sequence = 5, .has_resumed = true});
+    CHECK_EQ(last_batches_explain(&l, &tail, &a), ATTEMPT_READ_TAIL);
+    CHECK(!a.resumes && a.wanted.from == 900 && a.wanted_wall_us == 0);
 }

@@ -13,6 +13,9 @@
 #define FUTURE_MS_MAX    1000    /* REACH_MS does not apply to a timestamp over this far in the future */
 #define NEW_END_US       1000000 /* maximum age of the known end for a new producer (G-41) */
 
+/* An alias is used without a search only so long after its last batch, which is then within every reach. */
+#define ALIAS_IDLE_US ((int64_t)REACH_MS * 1000 / 2)
+
 /* A batch that the gateway has written or read. Iggy may have lost it since. */
 struct logged_batch {
     int64_t last_offset;
@@ -34,9 +37,12 @@ struct last_batches {
     int64_t searched_until;           /* the end of the last search for a refused batch; 0: none */
     int32_t searched_sequence;        /* its result serves the batches that end with this one or later */
     uint64_t searched_wall_us;        /* its reach */
+    struct number_range unsearched;   /* the offsets that it has left at its pause; empty: it is complete */
+    int64_t paused_us;                /* when it has paused */
 
-    uint64_t connection; /* of the last batch that this gateway has sent, as the next four */
+    uint64_t connection; /* of the last batch that this gateway has sent, as the next five */
     int64_t term;        /* 0: it has sent none. With protocol 0.12, only a confirmed batch counts */
+    int64_t sent_us;     /* with protocol 0.12; not later than its write */
     int32_t next_sequence;
     int32_t alias;
     bool is_unsure; /* it has failed, or is not the last in the log */
@@ -81,6 +87,8 @@ struct batch_attempt {
     int32_t alias; /* with which it was sent last, or is sent next; aliases.h */
 
     struct number_range wanted;   /* out: the offsets for ATTEMPT_READ_TAIL and ATTEMPT_READ_BATCH */
+    uint64_t wanted_wall_us;      /* out, from last_batches_explain: the reach of that ATTEMPT_READ_TAIL */
+    bool resumes;                 /* out, the same: `wanted` is the rest of a search that has paused */
     bool is_first;                /* out: the batch counts as a first one, and is searched in one page */
     struct logged_batch repeated; /* out, with ATTEMPT_REPEATED */
     int64_t end;                  /* private, at first 0: later messages do not prolong the reads */
@@ -140,12 +148,19 @@ int32_t last_batches_alias(const struct last_batches *l, const struct batch_atte
 /* Protocol 0.12: Iggy has confirmed the batch. base_offset -1: unknown. */
 void last_batches_stamped(struct last_batches *l, const struct batch_attempt *a, int64_t base_offset);
 
-/*
- * Replaces the batches from offsets.from on, which Iggy may have lost, by those that the search has found.
- * last_sequence: of the batch that was sought. reach_wall_us: of the search.
- */
+/* One ATTEMPT_READ_TAIL of last_batches_explain. */
+struct refused_search {
+    struct number_range offsets; /* that it has covered */
+    struct number_range rest;    /* the lower offsets that it has left at a pause; empty: none */
+    int32_t last_sequence;       /* of the batch that was sought */
+    uint64_t reach_wall_us;
+    int64_t ended_us;
+    bool has_resumed; /* batch_attempt.resumes */
+};
+
+/* Replaces the batches in the covered offsets, which Iggy may have lost, by those that the search has found. */
 void last_batches_searched(struct last_batches *l, const struct last_batches *found,
-                           struct number_range offsets, int32_t last_sequence, uint64_t reach_wall_us);
+                           const struct refused_search *search);
 
 /* Protocol 0.11: the caller follows this verdict. After ATTEMPT_WRITE, it calls last_batches_end. */
 void last_batches_begin(struct last_batches *l, const struct batch_attempt *a, enum attempt_verdict verdict);

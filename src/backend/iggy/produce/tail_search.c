@@ -82,12 +82,13 @@ enum tail_result tail_search_step(struct tail_search *s, struct range_set *known
 
     /* A short page leaves newer messages unread, so neither its size nor its age ends the search. */
     s->read_bytes += MAX(is_short ? MIN(page->bytes, PAGE_BYTES_MAX) : page->bytes, PAGE_BYTES_MIN);
-    if (s->read_bytes >= TAIL_BYTES_MAX && !s->is_unlimited)
+    const bool has_read_much = s->read_bytes >= TAIL_BYTES_MAX;
+    if (has_read_much && !s->is_resumable)
         return TAIL_AT_LIMIT;
     if (has_messages && !was_probe && !is_short) {
         s->newest_us = MAX(s->newest_us, page->appended_us);
-        if (s->newest_us - page->appended_us > TAIL_AGE_US)
-            return s->is_unlimited ? TAIL_AT_LIMIT : TAIL_DONE;
+        if (s->newest_us - page->appended_us > TAIL_AGE_US && (has_read_much || !s->is_resumable))
+            return s->is_resumable ? TAIL_AT_LIMIT : TAIL_DONE;
     }
 
     const int64_t count = tail_page_count(s->read_bytes, page->message_bytes);

@@ -26,7 +26,7 @@ struct tail_search {
     struct number_range wanted; /* the offsets left to search, from the producer's last batch found */
     struct number_range poll;   /* the offsets to ask for next */
     uint64_t newest_us;         /* the highest appended_us so far */
-    bool is_unlimited;          /* TAIL_BYTES_MAX does not apply; set it after tail_search_init */
+    bool is_resumable; /* it stops only when it has passed both limits; set it after tail_search_init */
 
     int64_t read_bytes; /* private, as the rest */
     int64_t gap_from;   /* -1, or the offsets before wanted.until are unused, at most from this one on */
@@ -36,7 +36,7 @@ struct tail_search {
 enum tail_result {
     TAIL_POLLS,
     TAIL_DONE,
-    TAIL_AT_LIMIT, /* TAIL_BYTES_MAX; with is_unlimited, TAIL_AGE_US */
+    TAIL_AT_LIMIT, /* TAIL_BYTES_MAX; with is_resumable, both limits. `wanted` has the rest */
 };
 
 /* The number of messages to ask for when a search has read this much. At least 1. */
