@@ -159,14 +159,13 @@ TEST(compaction_is_added_to_a_list_only_where_it_is_taken) { /* D6-3 */
         config_of("cleanup.policy", CONFIG_SUBTRACT, "compact");
     call_open(&c, &call_managing);
     CHECK_EQ(alter_one(TOPIC, "here", &more, 1)->error_code, 40);
-    CHECK_EQ(alter_one(TOPIC, "here", &last, 1)->error_code, 40);
+    CHECK_EQ(alter_one(TOPIC, "here", &last, 1)->error_code, 0);
+    check_change("cleanup.policy", "");
     CHECK_EQ(alter_one(TOPIC, "here", &absent, 1)->error_code, 0);
     check_change("cleanup.policy", "delete");
     c.kafka.settings.accept_compact = true;
     CHECK_EQ(alter_one(TOPIC, "here", &more, 1)->error_code, 0);
     check_change("cleanup.policy", "delete,compact");
-    CHECK_EQ(alter_one(TOPIC, "here", &last, 1)->error_code, 0);
-    check_change("cleanup.policy", "");
     call_close(&c);
 }
 

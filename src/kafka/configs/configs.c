@@ -164,6 +164,9 @@ static enum status check_list(const struct check *c) {
         part.value = str_trimmed(part.value);
         if (has_replicas && !is_replica(part.value))
             return refuse(c, "it must be '*' or a list of [partitionId]:[brokerId]");
+        if (part.value.len == 0)
+            return config_refuse(c->arena, c->problem_out, "Configuration '%s' values must not be empty.",
+                                 c->row->name.ptr);
         enum status st = has_replicas ? ST_OK : check_choice(&part);
         if (st)
             return st;
@@ -219,7 +222,9 @@ static enum status check_accepted(const struct check *c) {
         return ST_OK;
     if (row->rule == RULE_REPLICATION && s->replicas_max > 1)
         return check_in_sync(c);
-    if (row->rule == RULE_COMPACTION && str_list_has(c->value, STR("compact")))
+    if (row->rule == RULE_COMPACTION && !str_list_has(c->value, STR("compact")))
+        return ST_OK;
+    if (row->rule == RULE_COMPACTION)
         return refuse(c, "an Iggy server does not compact; with IGGY_KAFKA_ACCEPT_COMPACT, such a topic "
                          "keeps all records");
     return refuse(c, "this server only does %s%s", row->accepted,
@@ -284,7 +289,10 @@ enum status topic_configs_check(const struct kafka_settings *settings, struct ar
             st = check_accepted(&c);
         if (st)
             return st;
-        out[(*out_count)++] = (struct backend_setting){rows[row].name, values[row]};
+        const struct str value = topic_config_plain(a, (int32_t)row, values[row]);
+        if (!value.ptr)
+            return ST_NO_MEMORY;
+        out[(*out_count)++] = (struct backend_setting){rows[row].name, value};
     }
     return ST_OK;
 }
@@ -350,6 +358,11 @@ static struct str list_change(struct arena *a, struct str old, struct str other,
         len += kept[i].len;
     }
     return (struct str){text, len};
+}
+
+struct str topic_config_plain(struct arena *a, int32_t index, struct str value) {
+    assert(index >= 0 && index < topic_configs_count() && value.len >= 0);
+    return rows[index].rule == RULE_COMPACTION ? list_change(a, value, STR(""), true) : value;
 }
 
 enum status config_list_edit(struct arena *a, struct str old, const struct config_edit *edit, struct str *out,

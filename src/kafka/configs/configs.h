@@ -62,6 +62,9 @@ int32_t topic_config_find(struct str name);
 /* The topic's name for a setting that has a default, given by that name or the broker's; otherwise len -1. */
 struct str topic_default_name(struct str name);
 
+/* A valid value as it is stored: a cleanup.policy without blanks and repetitions. ptr NULL: no memory. */
+struct str topic_config_plain(struct arena *a, int32_t index, struct str value);
+
 /* Checks a default for the topic setting with this index. Key and statuses as config_int_parse. */
 MUST_USE enum status topic_default_check(const struct kafka_settings *settings, struct arena *a,
                                          int32_t index, const struct backend_setting *from,

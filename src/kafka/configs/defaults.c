@@ -121,8 +121,14 @@ static enum status edit_apply(const struct kafka *k, struct arena *a, const stru
 
     const struct backend_setting wanted = {entry->server_name, change->value};
     const int32_t row = topic_config_find(entry->name);
-    return row < 0 ? config_rate_check(a, &wanted, problem_out)
-                   : topic_default_check(&k->settings, a, row, &wanted, problem_out);
+    if (row < 0)
+        return config_rate_check(a, &wanted, problem_out);
+
+    const enum status st = topic_default_check(&k->settings, a, row, &wanted, problem_out);
+    if (st)
+        return st;
+    change->value = topic_config_plain(a, row, change->value);
+    return change->value.ptr ? ST_OK : ST_NO_MEMORY;
 }
 
 enum status broker_configs_change(const struct broker_scope *scope, struct arena *a,
@@ -225,8 +231,11 @@ enum status kafka_topic_defaults(const struct kafka_settings *settings, struct a
         enum status st = topic_default_check(settings, a, topic_config_find(name), &given, problem_out);
         if (st)
             return st;
+        const struct str value = topic_config_plain(a, topic_config_find(name), given.value);
+        if (!value.ptr)
+            return ST_NO_MEMORY;
         assert(out->count < topic_configs_count());
-        items[out->count++] = (struct backend_setting){name, given.value};
+        items[out->count++] = (struct backend_setting){name, value};
     }
 
     const struct topic_rules standard = topic_rules_standard();
