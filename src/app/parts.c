@@ -272,6 +272,7 @@ static enum status build_bridge(struct parts *p) {
         .node_id = (int32_t)c->node_id,
         .topic_defaults = c->defaults,
         .durability = (enum topic_durability)c->topic_durability,
+        .accept_volatile = c->accept_volatile,
         .accept_any_replication = c->accept_any_replication,
         .cluster_id = c->cluster_id,
         .start_ms = IGGY_WAIT_MS,

@@ -55,6 +55,8 @@ static enum status status_for_application(enum status st) {
 int16_t kerr_of_append(enum status st) {
     if (st == ST_CORRUPT)
         return KERR_KAFKA_STORAGE_ERROR; /* the log is damaged, not the batch */
+    if (st == ST_BAD_REPLICAS)
+        return KERR_NOT_ENOUGH_REPLICAS; /* D1-60 */
     return kerr_of(status_for_application(st));
 }
 

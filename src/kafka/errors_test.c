@@ -21,7 +21,7 @@ TEST(the_statuses_of_an_iggy_server_have_their_codes) {
         {ST_BAD_NAME, 17, 3},
         {ST_EXISTS, 36, 36},
         {ST_BAD_PARTITIONS, 37, 37},
-        {ST_BAD_REPLICAS, 38, 38},
+        {ST_BAD_REPLICAS, 19, 38},
         {ST_POLICY, 44, 44},
         {ST_TOO_BIG, 10, -1},
         {ST_BAD_SEQUENCE, 45, 45},

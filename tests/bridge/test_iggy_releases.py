@@ -8,7 +8,7 @@ from confluent_kafka import TopicPartition
 
 from tests.bridge.standin.rig import Rig
 from tests.bridge.test_bridge_start import refused
-from tests.operations.migration.sample_topics import alter, fill, numbered, own_config, write
+from tests.operations.migration.sample_topics import fill, numbered, own_config, write
 from tests.support import wire
 from tests.support.direct import STRING
 from tests.support.faults import Faults, Named
@@ -73,12 +73,9 @@ def test_the_setting_replicated_gets_a_warning_with_iggy_0_10(deploy, kind, dura
     assert len(bridge.gateway.lines("with IGGY_KAFKA_TOPIC_DURABILITY=replicated")) == warnings
 
 
-def test_a_later_flush_setting_gets_a_warning_and_leaves_the_topic_at_risk(deploy):
-    bridge = deploy("0.12", TOPIC_DURABILITY="replicated", LOG_LEVEL="debug")
-    side = Side(bridge.bootstrap)
-    side.create("orders")
-    alter(side, "orders", {"flush.messages": "1"})
-    assert 'topic="orders"' in bridge.gateway.wait_for_line("cannot persist an existing topic")
+def test_the_debug_log_names_each_topic_at_risk(deploy):
+    bridge = deploy("0.12", between=Named, TOPIC_DURABILITY="replicated", LOG_LEVEL="debug")
+    Side(bridge.bootstrap).create("orders")
 
     assert bridge.gateway.stop() == 0
     (line,) = bridge.gateway.start().lines("a topic is at risk")

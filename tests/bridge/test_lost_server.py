@@ -22,7 +22,7 @@ TOPIC = "waiting"
 
 @pytest.fixture(params=ALL)
 def bridge(request, tmp_path):
-    with deployment(request.param, tmp_path, AUTO_CREATE_TOPICS="false", TOPIC_DURABILITY="persisted") as both:
+    with deployment(request.param, tmp_path, AUTO_CREATE_TOPICS="false", TOPIC_DURABILITY="persisted", ACCEPT_VOLATILE="true") as both:
         both.kind, both.generation = request.param, protocol_of(request.param)
         both.is_cluster = request.param == "apache-cluster"
         yield both

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.build("asan")
 
 CASES = "docs/reference/BRIDGE_CASES.md"
 VALUES = [b"order number %d." % number for number in range(3)]
-AT_RISK = "loses them when it is killed"
+AT_RISK = "acks=all is refused for these topics"
 
 
 def test_the_manuals_steps_replace_a_mapped_topic_with_old_records(tmp_path, authority):

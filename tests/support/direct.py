@@ -4,7 +4,7 @@ import collections
 import struct
 
 from tests.support.permissions import Root
-from tests.support.wire import ident, name, read_tlv, tlv, to_partition
+from tests.support.wire import ident, read_tlv, tlv, to_partition
 
 STREAM = "kafka"
 CREATE_TOPIC, DELETE_TOPIC, PURGE_TOPIC, DELETE_SEGMENTS = 132, 134, 135, 138
@@ -51,8 +51,10 @@ class Direct(Root):
         ]
         self.client.send_messages(STREAM, topic, to_partition(partition), messages)
 
-    def create_topic(self, topic, partitions):
-        self.client.call(CREATE_TOPIC, ident(STREAM) + struct.pack("<I", partitions) + name(topic))
+    def create_topic(self, topic, partitions, is_persisted=True):
+        """On Apache's server, a gateway refuses acks=all for a topic that is not persisted."""
+        options = [(key, STRING, b"persisted") for key in (b"durability", b"consumer_offset_durability")]
+        self.client.create_topic(STREAM, topic, partitions, options * is_persisted)
 
     def delete_topic(self, topic):
         self.client.call(DELETE_TOPIC, ident(STREAM) + ident(topic))

@@ -36,7 +36,7 @@ struct start {
     struct str stream; /* the default stream */
     bool is_new;       /* no gateway has served clients from it */
     char *reason;      /* REASON_BYTES */
-    struct topic_tally records_at_risk, offsets_at_risk;
+    struct topic_tally refusing, records_at_risk, offsets_at_risk;
 };
 
 /* Writes the reason, as one sentence. Returns st. */
@@ -161,7 +161,9 @@ static void tally_stream(struct start *s, struct str stream, const struct iggy_g
 
         struct topic_facts f;
         topic_facts_of(s->bridge, version, stream, &res->topics[i], &f);
-        if (f.is_buffered)
+        if (f.refuses_acks_all)
+            tally_add(&s->refusing, name);
+        else if (f.is_buffered)
             tally_add(&s->records_at_risk, name);
         else if (protocol_has_external_groups(version) && !f.relies_on_replicas && !f.persists_offsets &&
                  !f.is_internal)
@@ -187,7 +189,7 @@ static void warn_of_hidden(const struct start *s, const struct iggy_get_stream_r
 static void check_stream(struct start *s, const struct iggy_get_stream_res *res) {
     warn_of_hidden(s, res);
     set_cluster(s, &res->stream);
-    s->records_at_risk = s->offsets_at_risk = (struct topic_tally){0};
+    s->refusing = s->records_at_risk = s->offsets_at_risk = (struct topic_tally){0};
     tally_stream(s, s->stream, res);
     s->is_new |= res->stream.topics_count == 0 &&
                  res->stream.created_at_us > (uint64_t)clock_wall_us() - NEW_STREAM_US;
@@ -296,6 +298,11 @@ static void warn_of_durability(struct start *s) {
     struct bridge *b = s->bridge;
     tally_other_streams(s);
 
+    if (s->refusing.count > 0)
+        log_line(LOG_WARN, "iggy",
+                 "acks=all is refused for these topics, because Iggy keeps their newest records in memory",
+                 LINT("count", s->refusing.count), LSTR("topics", str_of(s->refusing.names)),
+                 LTEXT("solution", VOLATILE_SOLUTION));
     if (s->records_at_risk.count > 0)
         topics_warn_of_buffers(b, str_of(s->records_at_risk.names), s->records_at_risk.count);
     if (s->offsets_at_risk.count > 0)

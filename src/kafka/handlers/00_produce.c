@@ -111,6 +111,8 @@ static void produce_explain(struct request *r, const struct backend_append_part 
         d->cause = arena_printf(&r->arena, "%s%s The request has %d bytes for the partition.", reason,
                                 reason[strlen(reason) - 1] == '.' ? "" : ".", part->records.len);
         d->setting = part->size_setting ? part->size_setting : "IGGY_KAFKA_MAX_FRAME_SIZE";
+    } else if (part->status == ST_BAD_REPLICAS) {
+        d->setting = "IGGY_KAFKA_ACCEPT_VOLATILE";
     } else if (part->status == ST_NO_KEY) {
         d->cause = STR("A record has no key, and the topic is compacted.");
         d->setting = "cleanup.policy";

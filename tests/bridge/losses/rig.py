@@ -138,7 +138,7 @@ class Rig:
         iggy = Direct(self.bridge.server.iggy_address)
         with contextlib.closing(iggy.client):
             iggy.delete_topic(TOPIC)
-            iggy.create_topic(TOPIC, 1)
+            iggy.create_topic(TOPIC, 1, is_persisted=False)
 
     @contextlib.contextmanager
     def gateways_down(self):

@@ -74,7 +74,9 @@ def test_a_start_warns_once_of_existing_topics_with_any_number_of_replicas():
         assert bridge.gateway.stop() == 0
         del bridge.gateway.settings["TOPIC_DURABILITY"]
         with connect(bridge.gateway.start()) as conn:
-            write(conn, "orders", [b"record"])
+            write(conn, "three", [b"record"])
 
         (warning,) = bridge.gateway.lines(AT_RISK)
-        assert 'count=3 topics="orders,payments,three"' in warning
+        assert 'count=1 topics="three"' in warning
+        (warning,) = bridge.gateway.lines("acks=all is refused")
+        assert 'count=2 topics="orders,payments"' in warning

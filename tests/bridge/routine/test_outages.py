@@ -65,9 +65,9 @@ def test_a_quiet_topic_survives_a_kill(kind):
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.protocol_0_11
 def test_a_gateway_warns_once_of_topics_that_iggy_keeps_in_memory(kind):
-    with deployment(kind) as bridge, direct(bridge) as iggy:
+    with deployment(kind, crash_rules=kind == "0.11", ACCEPT_VOLATILE="true") as bridge, direct(bridge) as iggy:
         for topic in "orders", "payments":
-            iggy.create_topic(topic, 1)
+            iggy.create_topic(topic, 1, is_persisted=False)
         with connect(bridge) as conn:
             assert mktopic(conn, "saved") == 0
             for topic in "saved", "orders", "payments":

@@ -139,6 +139,10 @@ class Model:
         assert calls.of_source(shown, OF_TOPIC) == own
         for name in SETTINGS.keys() - self.of_storage:
             one, layers = shown[name], self.layers(own, name)
+            if self.of_storage and name not in own and layers and layers[0][1] == "compact" != one["value"]:
+                assert (one["value"], one["source"]) == ("compact,delete", BUILT_IN), "Iggy keeps an earlier retention"
+                continue
+
             synonyms = [tuple(synonym.values()) for synonym in one["syn"]]
             has_default = any(name in defaults for defaults in self.defaults.values())
             if has_default or name not in OTHER_NAMES:
@@ -182,7 +186,7 @@ def test_the_embedded_log_reads_back_what_was_set():  # D9-4, D9-5, D9-20
 
 @pytest.mark.parametrize("kind", calls.BRIDGES)
 def test_the_bridge_reads_back_what_was_set(kind):
-    with deployment(kind, ACCEPT_COMPACT="true", **OPTIONS) as bridge:
+    with deployment(kind, ACCEPT_COMPACT="true", TOPIC_DURABILITY="persisted", **OPTIONS) as bridge:
         run_with_restarts(bridge.gateway, ("retention.ms", "retention.bytes", "segment.bytes", "flush.messages"))
 
 

@@ -33,6 +33,7 @@ struct iggy_backend_settings {
     struct setting_list topic_defaults; /* borrowed; with node_id, for topic_rules_set_defaults */
     int32_t node_id;
     enum topic_durability durability; /* of new topics */
+    bool accept_volatile;             /* acks=all for a topic that Iggy keeps in memory (D1-60) */
     bool accept_any_replication; /* a replication factor that the server refuses is replaced by its default */
     const char *cluster_id;      /* NULL: the one that is stored on the Iggy server (cluster_id.h) */
     int64_t start_ms;            /* how long iggy_backend_new tries to reach the server */

@@ -50,6 +50,12 @@ static bool option_is(const struct iggy_topic *t, struct str key, struct str val
            str_equal((struct str){(const char *)e.value.ptr, e.value.len}, value);
 }
 
+bool bridge_guards_acks_all(const struct bridge *b, int32_t replicas_count) {
+    const enum topic_durability durability = b->settings.durability;
+    return replicas_count == 1 && !b->settings.accept_volatile && durability != DURABILITY_REPLICATED &&
+           durability != DURABILITY_BUFFERED && !iggy_cluster_is_own_listener(b->settings.cluster);
+}
+
 static void facts_set_durability(struct topic_facts *f, const struct bridge *b, uint32_t version,
                                  const struct iggy_topic *t) {
     assert(f->replicas_count >= 1);
@@ -64,8 +70,11 @@ static void facts_set_durability(struct topic_facts *f, const struct bridge *b, 
                                  protocol_loses_unsynced(version) && !saves_each && f->persists_offsets;
 
     f->relies_on_replicas = f->replicas_count > 1 && b->settings.durability == DURABILITY_REPLICATED;
-    f->is_buffered =
-        !f->persisted && (protocol_loses_unsynced(version) ? !f->relies_on_replicas : !saves_each);
+
+    /* Our own listener writes each message to its file before it answers. */
+    f->is_buffered = !f->persisted && !iggy_cluster_is_own_listener(b->settings.cluster) &&
+                     (protocol_loses_unsynced(version) ? !f->relies_on_replicas : !saves_each);
+    f->refuses_acks_all = f->is_buffered && !f->is_internal && bridge_guards_acks_all(b, f->replicas_count);
     f->may_skip_offsets =
         f->replicas_count == 1 && !(f->persisted && protocol_restores_persisted_end(version));
 }
@@ -189,6 +198,39 @@ enum status topic_facts_settings(const struct topic_facts *f, bool accept_compac
         out->settings[out->settings_count++] =
             (struct backend_setting){STR("cleanup.policy"), STR("compact")};
     return st;
+}
+
+bool setting_asks_for_sync(struct backend_setting setting) {
+    struct topic_rules rules = topic_rules_standard();
+    topic_rules_set(&rules, setting.key, setting.value);
+    return rules_ask_for_sync(&rules);
+}
+
+static void view_overrule_default(struct backend_topic *view, struct str key, struct str value) {
+    assert(view->defaults_count < FACTS_SETTINGS_MAX);
+    if (setting_value((struct setting_list){view->settings, view->settings_count}, key).len < 0)
+        view->defaults[view->defaults_count++] = (struct backend_setting){key, value};
+}
+
+void topic_view_correct(const struct topic_facts *f, const struct topic_rules *defaults,
+                        struct backend_topic *view) {
+    if (!defaults->deletes && facts_have_retention(f))
+        view_overrule_default(view, STR(TOPIC_KEY_POLICY),
+                              defaults->keys_required ? STR("compact,delete") : STR("delete"));
+    if (f->persisted)
+        return;
+
+    int32_t kept = 0;
+    for (int32_t i = 0; i < view->settings_count; i++)
+        if (!setting_asks_for_sync(view->settings[i]))
+            view->settings[kept++] = view->settings[i];
+    view->settings_count = kept;
+
+    const struct str never = STR("9223372036854775807");
+    if (defaults->flush_messages == 1)
+        view_overrule_default(view, STR("flush.messages"), never);
+    if (defaults->flush_ms == 0)
+        view_overrule_default(view, STR("flush.ms"), never);
 }
 
 /* ---- Iggy's options ---- */

@@ -24,6 +24,7 @@ struct topic_facts {
     bool is_persisted_by_default; /* it has the options that TOPIC_DURABILITY=auto gives it */
     bool relies_on_replicas;      /* it has several, which is enough for TOPIC_DURABILITY=replicated */
     bool is_buffered;             /* a kill of Iggy can lose acknowledged messages, however old they are */
+    bool refuses_acks_all;        /* that holds for its only replica, and no setting accepts it (D1-60) */
     bool may_skip_offsets;        /* after a kill, Iggy continues behind the offsets that it has reserved */
     int32_t replicas_count;       /* copies of each partition */
 };
@@ -49,6 +50,13 @@ static inline bool facts_have_retention(const struct topic_facts *f) {
 void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream, const struct iggy_topic *t,
                     struct topic_facts *out);
 
+/* Whether a topic with so many replicas would refuse acks=all if it had is_buffered. Any thread. */
+bool bridge_guards_acks_all(const struct bridge *b, int32_t replicas_count);
+
+/* For a client and for the log. */
+#define VOLATILE_SOLUTION \
+    "replace the topic by a persisted one, or start the gateway with IGGY_KAFKA_ACCEPT_VOLATILE=true"
+
 /*
  * Warns that these topics have is_buffered, unless the process has done so before or
  * TOPIC_DURABILITY is buffered.
@@ -66,7 +74,7 @@ MUST_USE enum status name_may(const struct bridge *b, struct topic_use use, stru
 #define KEY_RETENTION_MS    STR("retention.ms")
 #define KEY_RETENTION_BYTES STR("retention.bytes")
 #define RETENTION_OF_IGGY   INT64_MIN /* in struct topic_rules: the Iggy server's default applies */
-#define FACTS_SETTINGS_MAX  5
+#define FACTS_SETTINGS_MAX  6
 
 /* 136 years. A longer retention.ms is unlimited in Iggy, which adds it to a time without a check (D6-11). */
 #define RETENTION_MS_MAX ((int64_t)UINT32_MAX * 1000)
@@ -80,6 +88,18 @@ struct topic_rules bridge_rules(const struct bridge *b);
 static inline bool rules_ask_for_sync(const struct topic_rules *rules) {
     return rules->flush_messages == 1 || rules->flush_ms == 0;
 }
+
+/* Whether this setting alone does so. */
+bool setting_asks_for_sync(struct backend_setting setting);
+
+/*
+ * Takes out of a topic's view what has no effect on it: a request for a sync if it is not persisted, and a default
+ * policy without delete while Iggy still applies its retention.
+ * defaults  the rules of a topic without own settings
+ * view      of settings_view
+ */
+void topic_view_correct(const struct topic_facts *f, const struct topic_rules *defaults,
+                        struct backend_topic *view);
 
 /* Whether Iggy's limit is the one that results from these rules. */
 bool topic_expiry_follows(const struct topic_facts *f, const struct topic_rules *rules);

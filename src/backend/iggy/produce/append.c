@@ -8,6 +8,9 @@
 
 #define REFUSAL_METADATA_MS 1000
 
+#define VOLATILE_REASON \
+    "acks=all is refused, because Iggy keeps this topic's newest records in memory: " VOLATILE_SOLUTION
+
 static void call_on_metadata(struct op *op);
 
 static int64_t now_of(const struct producer_call *c) {
@@ -43,9 +46,11 @@ void part_end(struct producer_part *part, enum status st) {
     part->part->status = st;
     if (st)
         part->part->append_ms = -1;
+    if (st == ST_BAD_REPLICAS)
+        part->part->reason = VOLATILE_REASON;
 
     /* Iggy does not see a refused batch, so only a lookup can show that the topic was recreated. */
-    if ((part->is_too_big || st == ST_BAD_TIMESTAMP) &&
+    if ((part->is_too_big || st == ST_BAD_TIMESTAMP || st == ST_BAD_REPLICAS) &&
         now_of(c) - part->metadata->requested_ms > REFUSAL_METADATA_MS)
         metadata_invalidate(c->producer->loop->bridge, part->metadata->name);
 
@@ -62,6 +67,10 @@ bool part_is_abandoned(const struct producer_part *part) {
            !protocol_has_producers(part->metadata->version);
 }
 
+bool part_is_volatile(const struct producer_part *part) {
+    return part->call->append->durable && part->metadata->facts.refuses_acks_all;
+}
+
 enum status part_refusal(struct producer_part *part) {
     struct producer_call *c = part->call;
     struct producers *ps = c->producer->loop->producers;
@@ -70,6 +79,8 @@ enum status part_refusal(struct producer_part *part) {
     if (c->append->is_refused || !c->producer->writer || part_is_abandoned(part) ||
         (log && cluster_log_was_away(log, c->source.arrived_ms, now_of(c))))
         return ST_UNAVAILABLE;
+    if (part_is_volatile(part))
+        return ST_BAD_REPLICAS;
     if (now_of(c) >= c->append->deadline_ms ||
         sequence_gaps_before(&ps->sequence_gaps, c->append->connection, part->part, now_of(c)))
         return ST_TIMED_OUT;
@@ -137,7 +148,7 @@ static void part_apply_rules(struct producer_part *part) {
     struct batch_limits limits = {0};
     topic_rules_limit_times(rules, wall_ms, &limits);
 
-    if (part->metadata->facts.is_buffered)
+    if (part->metadata->facts.is_buffered && !part_is_volatile(part))
         topics_warn_of_buffers(part->call->producer->loop->bridge, part->metadata->name, 1);
 
     part->is_too_big = part->part->records.len > rules->message_bytes_max;

@@ -216,7 +216,7 @@ void record_gaps_note(struct record_gaps *g, struct record_source *source,
     }
 
     bool comes_again = st == ST_UNAVAILABLE || st == ST_TIMED_OUT || st == ST_OVER_BUDGET ||
-                       st == ST_NO_MEMORY || st == ST_IO || st == ST_LOGIN_REFUSED ||
+                       st == ST_NO_MEMORY || st == ST_IO || st == ST_LOGIN_REFUSED || st == ST_BAD_REPLICAS ||
                        (gap && st == ST_NOT_FOUND);
     if (source->connection != 0 && (gap || comes_again) && marks_make(g, source, part, marks))
         gap_update(g, gap ? gap : gap_new(g, source, part), source, marks, comes_again, now_ms);

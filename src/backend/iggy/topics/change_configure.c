@@ -9,12 +9,15 @@
  */
 #include "backend/iggy/topics/topic_changes.h"
 #include "backend/iggy/topics/topics.h"
-#include "base/logging.h"
 #include "net/loop.h"
 
 #define TOO_SMALL                                                                                     \
     "Invalid value for configuration retention.bytes: the storage behind this server keeps at least " \
     "one segment of a topic, and the size of segments is settled when the topic is created"
+
+#define NOT_PERSISTED                                                                                   \
+    "flush.messages=1 and flush.ms=0 need a persisted topic, and Iggy cannot persist one that exists. " \
+    "Create a new topic with this setting, and move the records to it"
 
 #define NO_DEFAULTS \
     "Defaults cannot be stored: the gateway's Iggy user may not write to the topic " SETTINGS_TOPIC
@@ -66,8 +69,15 @@ static enum status configure_prepare_record(struct change *c, struct settings_en
 
 /* A topic without a record begins with the settings that were derived from Iggy's, and so keeps its meaning. */
 static enum status configure_plan(struct change *c) {
-    const struct backend_configure_part *part = (void *)c->part;
+    struct backend_configure_part *part = (void *)c->part;
     const struct topic_metadata *m = c->lookup.metadata;
+    for (int32_t i = 0; !m->facts.persisted && i < part->changes_count; i++) {
+        if (setting_asks_for_sync((struct backend_setting){part->changes[i].key, part->changes[i].value})) {
+            part->reason = NOT_PERSISTED;
+            return ST_INVALID;
+        }
+    }
+
     struct settings_entry entry;
     struct backend_topic view;
     enum status st = settings_log_entry(change_log(c), &m->facts.id, &c->memory, &entry);
@@ -88,13 +98,6 @@ static enum status configure_plan(struct change *c) {
     topic_rules_set_all(&changes.before, changes.shown);
     topic_rules_set_all(&changes.after, entry.settings);
     topic_update_write(&m->facts, m->version, &changes, &c->update);
-
-    if (!c->validate_only && !m->facts.persisted && rules_ask_for_sync(&changes.after) &&
-        !rules_ask_for_sync(&changes.before))
-        log_line_limited(
-            LOG_WARN, "iggy",
-            "Iggy cannot persist an existing topic, so flush.messages and flush.ms have no effect",
-            LSTR("topic", m->name));
 
     st = settings_note_limits(&entry.settings, &changes.after, &c->update, &c->memory);
     return st ? st : configure_prepare_record(c, entry);

@@ -69,7 +69,14 @@ static enum status topic_fill(struct topics_job *job, struct str name, const str
     enum status st = job->settings.op.status;
     if (!st)
         st = settings_log_entry(b->settings_log, &facts->id, job->call->arena, &entry);
-    return st ? st : settings_view(b, facts, &entry, job->call->arena, out);
+    if (!st)
+        st = settings_view(b, facts, &entry, job->call->arena, out);
+    if (st)
+        return st;
+
+    const struct topic_rules defaults = settings_log_rules(b->settings_log, NULL);
+    topic_view_correct(facts, &defaults, out);
+    return ST_OK;
 }
 
 static void topics_end_one(struct topics_job *job) {
