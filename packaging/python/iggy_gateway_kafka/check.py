@@ -10,6 +10,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import functools
+import logging
 import os
 import platform
 import re
@@ -75,6 +76,9 @@ LOST_COMMIT = (
 UNKNOWN_RETRY = (
     "A producer that loses a response could store its records twice. Please report it. With Iggy 0.10, set "
     "IGGY_KAFKA_JOIN_IDEMPOTENT_BATCHES=false meanwhile.")
+REFUSED_WRITES = (
+    "The broker has answered with NOT_ENOUGH_REPLICAS. A gateway does so for a topic that Iggy keeps in memory. "
+    "Give all gateways the same IGGY_KAFKA_TOPIC_DURABILITY, or set IGGY_KAFKA_ACCEPT_VOLATILE=true.")
 
 
 class Incomplete(Exception):
@@ -83,6 +87,15 @@ class Incomplete(Exception):
 
 class NotChecked(Exception):
     """A step cannot run with this client file. That does not change the exit status."""
+
+
+class ProducerLog(logging.Logger):
+    """librdkafka repeats a batch after NOT_ENOUGH_REPLICAS, and shows that error only in its debug log."""
+
+    was_refused = False
+
+    def handle(self, record: logging.LogRecord) -> None:
+        self.was_refused |= "Not enough in-sync replicas" in record.getMessage()
 
 
 class Record(NamedTuple):
@@ -215,6 +228,7 @@ class Check:
         self.producers: list[Any] = []
         self.consumers: list[Any] = []
         self.errors: list[Any] = []
+        self.producer_log = ProducerLog(NAME)
         self.settings = options.command_config | {
             "bootstrap.servers": options.bootstrap_server, "client.id": NAME, "log_level": 0,
             "allow.auto.create.topics": False, "reconnect.backoff.max.ms": 1000,
@@ -293,7 +307,8 @@ class Check:
         say("topic", f"{self.name}: replication factor {factor}, {self.describe('topic', self.name)}")
 
     def new_producer(self) -> Any:
-        settings = {"enable.idempotence": True, "batch.num.messages": 25}
+        settings = {"enable.idempotence": True, "batch.num.messages": 25,
+                    "debug": "msg", "log_level": 7, "logger": self.producer_log}
         self.producers.append(kafka.Producer(self.settings | settings))
         return self.producers[-1]
 
@@ -561,6 +576,8 @@ def report(check: Check) -> int:
         is_complete = True
     except (Incomplete, kafka.KafkaException, OSError) as error:
         say("ERROR", f"could not {check.step}: {reason_of(error)}")
+        if check.producer_log.was_refused:
+            say("", REFUSED_WRITES)
         if check.awaits_restart:
             say("", "Check that --kill-command has started Iggy again. If Iggy starts slowly, raise --timeout.")
     finally:

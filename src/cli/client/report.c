@@ -17,10 +17,10 @@
 #define STALE_MS         5000
 #define BAR_COLUMNS      20
 
-static uint64_t printed[PRINTED_SLOTS];
 static bool omits_options;
 
 /* Under the lock of stderr. */
+static uint64_t printed[PRINTED_SLOTS];
 static bool shows_status;
 static int64_t status_due_ms, progress_shown_ms;
 static struct {
@@ -67,13 +67,12 @@ __attribute__((format(printf, 2, 0))) static void print_once(const char *kind, c
         cut_before_option(line);
 
     const uint64_t hash = XXH3_64bits(line, strlen(line));
-    if (printed[hash % PRINTED_SLOTS] == hash)
-        return;
-    printed[hash % PRINTED_SLOTS] = hash;
-
     flockfile(stderr);
-    erase_status();
-    fprintf(stderr, "%s: %s\n", kind, line);
+    if (printed[hash % PRINTED_SLOTS] != hash) {
+        printed[hash % PRINTED_SLOTS] = hash;
+        erase_status();
+        fprintf(stderr, "%s: %s\n", kind, line);
+    }
     funlockfile(stderr);
 }
 

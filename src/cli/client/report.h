@@ -9,7 +9,7 @@
 
 #define REPORT_FORMAT __attribute__((format(printf, 1, 2)))
 
-/* A line that does not fail the command. A text is printed once, however many runs repeat it. */
+/* A line that does not fail the command. A text is printed once, however many runs repeat it. Any thread. */
 void report_note(const char *format, ...) REPORT_FORMAT;
 
 /* The same for an error. The caller counts it. */

@@ -148,6 +148,23 @@ static rd_kafka_resp_err_t on_writer(rd_kafka_t *client, const rd_kafka_conf_t *
     return rd_kafka_interceptor_add_on_response_received(client, "import", on_response, s);
 }
 
+/*
+ * The library repeats a batch after NOT_ENOUGH_REPLICAS, and reports only the timeout. Its version 2.0 does not
+ * get the broker's message either. Only its debug log has the error. On the library's threads.
+ */
+static void on_writer_log(const rd_kafka_t *, int, const char *, const char *line) {
+    if (strstr(line, rd_kafka_err2str(RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS)))
+        report_note(
+            "the broker refuses records with NOT_ENOUGH_REPLICAS, so they are sent again. A gateway does "
+            "so for a topic that Iggy keeps in memory: replace the topic by a persisted one, or start "
+            "the gateway with IGGY_KAFKA_ACCEPT_VOLATILE=true. On Kafka, check min.insync.replicas");
+}
+
+void side_explain_refused_writes(rd_kafka_conf_t *conf) {
+    rd_kafka_conf_set(conf, "debug", "msg", NULL, 0);
+    rd_kafka_conf_set_log_cb(conf, on_writer_log);
+}
+
 static void set_connection(rd_kafka_conf_t *conf, const struct import_side *s) {
     set_all(conf, all_clients, COUNT_OF(all_clients));
     rd_kafka_conf_set(conf, "bootstrap.servers", s->address, NULL, 0);
@@ -181,6 +198,8 @@ rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
                       NULL, 0);
     set_connection(conf, s);
 
+    if (role == SIDE_WRITER)
+        side_explain_refused_writes(conf);
     if (role == SIDE_WRITER && !s->may_resend) {
         set_all(conf, without_retries, COUNT_OF(without_retries));
         rd_kafka_conf_interceptor_add_on_new(conf, "import", on_writer, s);

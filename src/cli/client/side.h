@@ -76,6 +76,9 @@ const char *side_refused_key(const struct import_side *s);
 /* The settings of the connection, without callbacks, for a client that the caller creates and owns. */
 rd_kafka_conf_t *side_conf_new(const struct import_side *s);
 
+/* Lets a producer print a note with the remedy when the broker first answers with NOT_ENOUGH_REPLICAS. */
+void side_explain_refused_writes(rd_kafka_conf_t *conf);
+
 /* The client, created at the first use. Ends the process if its certificates or keys cannot be loaded. */
 rd_kafka_t *side_client(struct import_side *s, enum side_role role);
 
