@@ -69,6 +69,15 @@ static struct list_offsets_res_partition *next_open(const struct list_offsets *l
     return NULL;
 }
 
+/*
+ * librdkafka repeats a search by time after REQUEST_TIMED_OUT. But if that succeeds, the call returns no error
+ * and the first attempt's offset -1, which means the end of the partition (D3-5).
+ */
+static int16_t part_error(const struct backend_offset_part *part) {
+    const bool is_by_time = part->kind == OFFSET_BY_TIME || part->kind == OFFSET_MAX_TIME;
+    return part->status == ST_TIMED_OUT && !is_by_time ? KERR_REQUEST_TIMED_OUT : kerr_of_read(part->status);
+}
+
 static void list_offsets_on_found(struct op *op) {
     struct list_offsets *l = container_of(op, struct list_offsets, offsets.op);
     struct str topic;
@@ -77,9 +86,7 @@ static void list_offsets_on_found(struct op *op) {
         struct list_offsets_res_partition *out = next_open(l, &l->answered, &topic);
         const int32_t epoch = brokers_epoch(l->request, out->leader_epoch);
         bool finds_nothing = out->timestamp < 0 && specials[-out->timestamp].finds_nothing;
-        int16_t code = part->status == ST_OK          ? leader_epoch_error(out->leader_epoch, epoch)
-                       : part->status == ST_TIMED_OUT ? KERR_REQUEST_TIMED_OUT
-                                                      : kerr_of_read(part->status);
+        int16_t code = part->status ? part_error(part) : leader_epoch_error(out->leader_epoch, epoch);
         *out = nothing_found(out->partition_index, code);
         if (code != KERR_NONE || part->offset < 0 || finds_nothing)
             continue;

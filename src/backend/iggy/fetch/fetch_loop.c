@@ -8,6 +8,7 @@ enum status fetch_loop_new(struct bridge_loop *l, struct fetch_loop **out) {
         return ST_NO_MEMORY;
 
     f->loop = l;
+    time_searches_init(&f->searches);
     *out = f;
     return ST_OK;
 }
@@ -18,5 +19,6 @@ void fetch_loop_free(struct fetch_loop *f) {
 
     cache_release(&f->positions);
     cache_release(&f->resets);
+    time_searches_release(&f->searches);
     mem_free(f);
 }

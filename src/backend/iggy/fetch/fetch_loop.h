@@ -3,6 +3,7 @@
 #define BACKEND_IGGY_FETCH_FETCH_LOOP_H
 
 #include "backend/iggy/core/iggy_impl.h"
+#include "backend/iggy/fetch/time_search.h"
 #include "base/cache.h"
 
 #define WATCH_BUCKETS 4096
@@ -17,6 +18,7 @@ struct fetch_loop {
     struct bridge_loop *loop;
     struct cache positions;                     /* positions.c */
     struct cache resets;                        /* resets.c */
+    struct time_searches searches;              /* time_search.c */
     struct watch_bucket watched[WATCH_BUCKETS]; /* watch.c */
 
     /* lookups.c */
