@@ -159,6 +159,8 @@ static void fake_offsets(struct backend *b, struct backend_offsets *o) {
             part->status = ST_UNAVAILABLE;
         else if (!topic || part->partition < 0 || part->partition >= topic->partitions_count)
             part->status = ST_NOT_FOUND;
+        else if (part->timestamp_ms == INT64_MAX)
+            part->status = ST_TIMED_OUT;
     }
     call_fake.asked += o->parts_count;
     fake_started(&o->op);

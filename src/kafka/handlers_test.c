@@ -140,6 +140,10 @@ TEST(special_timestamps_have_their_meaning_from_their_version_on) { /* D3-1, D3-
     check_offset(offset_of(11, 0, INT64_MIN, -1), 35, -1, -1);
 }
 
+TEST(a_search_by_time_that_takes_too_long_gets_not_leader) { /* D3-5 */
+    check_offset(offset_of(11, 0, INT64_MAX, -1), 6, -1, -1);
+}
+
 TEST(unknown_partitions_and_wrong_leader_epochs_are_reported) { /* D3-3, K4-2 */
     check_offset(offset_of(11, 3, -1, -1), 3, -1, -1);
     check_offset(offset_of(11, -1, -1, -1), 3, -1, -1);
