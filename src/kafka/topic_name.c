@@ -44,8 +44,3 @@ int topic_name_compare_metric(struct str a, struct str b) {
     }
     return 0;
 }
-
-bool topic_name_is_internal(struct str name) {
-    return str_equal(name, STR("__consumer_offsets")) || str_equal(name, STR("__transaction_state")) ||
-           str_equal(name, STR("__share_group_state"));
-}

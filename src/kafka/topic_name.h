@@ -3,6 +3,7 @@
 #define KAFKA_TOPIC_NAME_H
 
 #include "base/arena.h"
+#include "base/internal_topics.h"
 
 #define TOPIC_NAME_BYTES_MAX 249
 
@@ -15,7 +16,4 @@ MUST_USE struct str topic_name_problem(struct arena *a, struct str name);
 /* Names that differ only in '.' and '_' are equal here: in Kafka they would have the same metric name, so the second one is refused. */
 int topic_name_compare_metric(struct str a, struct str b);
 bool topic_name_can_collide(struct str name); /* it has a '.' or a '_' */
-
-/* Kafka's own topics. Metadata marks them, and never creates them. */
-bool topic_name_is_internal(struct str name);
 #endif

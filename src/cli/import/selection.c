@@ -1,6 +1,7 @@
 /* Which topics and groups an import takes. */
 #include <fnmatch.h>
 
+#include "base/internal_topics.h"
 #include "cli/import/run.h"
 
 /* Platforms keep writing to these. The topics of ksqlDB, MSK Connect and schema registries hold users' data. */
@@ -23,9 +24,7 @@ static const char *const platform_topics[] = {
 };
 
 bool topic_is_internal(const char *name) {
-    const struct str internal = STR("__consumer_offsets, __transaction_state, __share_group_state,"
-                                    "__cluster_metadata, __remote_log_metadata, __kafka_offsets");
-    return str_list_has(internal, str_of(name));
+    return topic_name_is_internal(str_of(name));
 }
 
 bool job_excludes_by_default(const struct import_job *job, const char *topic) {
