@@ -2,7 +2,6 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "base/mem.h"
 #include "cli/client/option_values.h"
 #include "cli/records/consume.h"
 #include "cli/records/records.h"
@@ -10,7 +9,7 @@
 #define COMMIT_INTERVAL_MS 5000
 #define LOOK_MS            5000 /* between two looks for new topics and partitions */
 #define FIRST_LOOK_MS      200  /* the same while no topic is found */
-#define SILENT_MS          2000 /* without a topic, before a note */
+#define LAST_MAX           100000000
 #define WAKE_MS            1000
 #define RUN_RECORDS        1024   /* between two looks at the clock */
 #define QUEUE_RECORDS      100000 /* fetching pauses while so many records, or bytes, wait for the printer */
@@ -22,16 +21,24 @@
 static int64_t start_offset_of(struct consume_tool *c) {
     struct admin_tool *t = &c->client.tool;
     const char *reset = record_client_given(&c->client, "auto.offset.reset");
-    const bool is_earliest = reset && strcasecmp(reset, "earliest") == 0;
     const bool is_none = reset && strcasecmp(reset, "none") == 0;
-    if (reset && !is_earliest && !is_none && strcasecmp(reset, "latest") != 0)
+    const bool names_earliest = reset && strcasecmp(reset, "earliest") == 0;
+    const bool is_earliest = names_earliest || (c->stops_at_end && !is_none);
+    if (reset && !names_earliest && !is_none && strcasecmp(reset, "latest") != 0)
         tool_refuse(t, "auto.offset.reset needs earliest, latest or none");
-    record_client_set(&c->client, "auto.offset.reset",
-                      is_earliest ? "earliest"
-                      : is_none   ? "error"
-                                  : "latest");
 
+    /*
+     * The library applies this when the log no longer has the next offset. An export then fails. A group has
+     * looked up its first offsets itself, and by default skips no record that still exists.
+     */
     const char *text = t->args.value[ARG_CONSUME_OFFSET];
+    const bool is_export = !c->group && (c->stops_at_end || c->idle_ms_max < FOREVER_MS);
+    const bool keeps_records = is_earliest || (!reset && (text || c->commit_interval_ms >= 0));
+    record_client_set(&c->client, "auto.offset.reset",
+                      is_none || is_export ? "error"
+                      : keeps_records      ? "earliest"
+                                           : "latest");
+
     int64_t offset = 0;
     if (!text && is_none && c->partition < 0 && !c->group)
         tool_refuse(t, "auto.offset.reset=none needs --group or --partition");
@@ -57,6 +64,8 @@ static void check_combination(const struct consume_tool *c) {
         mistake = "--offset needs --partition, and excludes --from-beginning";
     else if (c->partition >= 0 && (c->group || !c->topic))
         mistake = "--partition excludes --include, --group and group.id";
+    else if (value[ARG_LAST] && (c->group || value[ARG_CONSUME_OFFSET] || value[ARG_FROM_BEGINNING]))
+        mistake = "--last excludes --group, --offset and --from-beginning";
     if (mistake)
         report_fatal("the options do not fit together: %s; see consume --help", mistake);
 }
@@ -75,6 +84,10 @@ static void read_options(struct consume_tool *c) {
     if (c->group && !c->group[0])
         tool_refuse(t, "group.id needs a value");
     check_combination(c);
+    if (!c->group && setting_value(t->side.all_properties, STR("group.id")).len > 0)
+        report_note(
+            "group.id of --command-config is ignored. To join that group and move its offsets, name it "
+            "with --group");
 
     const char *refusal =
         c->topic ? NULL
@@ -83,7 +96,8 @@ static void read_options(struct consume_tool *c) {
         tool_refuse(t, TOOL_TEXT(t, "--include is no extended regular expression of POSIX: %s", refusal));
     c->excludes_internal = record_client_flag(&c->client, "exclude.internal.topics", true);
 
-    c->start_offset = start_offset_of(c);
+    c->last_count = (int32_t)tool_number(t, ARG_LAST, 1, LAST_MAX, 0);
+    c->stops_at_end = t->args.value[ARG_EXIT_AT_END] || c->last_count > 0;
     c->records_max = limit_of(t, ARG_MAX_MESSAGES);
     c->idle_ms_max = limit_of(t, ARG_IDLE_TIMEOUT);
 
@@ -92,110 +106,30 @@ static void read_options(struct consume_tool *c) {
     c->commit_interval_ms = interval_ms < FOREVER_MS ? interval_ms : FOREVER_MS;
     if (!record_client_flag(&c->client, "enable.auto.commit", true) || !c->group)
         c->commit_interval_ms = -1;
+    c->start_offset = start_offset_of(c);
 }
 
 static void configure(struct consume_tool *c) {
     record_client_set(&c->client, "enable.auto.commit", "false");
     record_client_set(&c->client, "auto.commit.enable", "false");
     record_client_set(&c->client, "enable.auto.offset.store", "false");
+    record_client_set(&c->client, "enable.partition.eof", "true");
     record_client_set(&c->client, "check.crcs", "true");
     record_client_set(&c->client, "queued.min.messages", TOOL_TEXT(&c->client.tool, "%d", QUEUE_RECORDS));
     record_client_set(&c->client, "queued.max.messages.kbytes",
                       TOOL_TEXT(&c->client.tool, "%d", QUEUE_BYTES / 1024));
+
+    /* A misspelt name must not give an empty export, and a fetch at the end has nothing to wait for. */
+    if (c->stops_at_end)
+        record_client_set(&c->client, "allow.auto.create.topics", "false");
+    if (c->stops_at_end && !record_client_given(&c->client, "fetch.max.wait.ms"))
+        record_client_set(&c->client, "fetch.wait.max.ms", "10");
 
     /* The pause after a full queue. An older library lacks the key, and needs wake_fetchers. */
     c->needs_waking =
         rd_kafka_conf_set(c->client.conf, "fetch.queue.backoff.ms", "2", NULL, 0) != RD_KAFKA_CONF_OK;
     if (c->group)
         membership_configure(c);
-}
-
-/* ---- topics ---- */
-
-static rd_kafka_topic_t *handle_of(struct consume_tool *c, rd_kafka_t *kafka, const char *name) {
-    rd_kafka_topic_t *handle = rd_kafka_topic_new(kafka, name, NULL);
-    if (!handle)
-        tool_refuse(&c->client.tool, "the name in --topic is too long");
-    return handle;
-}
-
-static void start_partitions(struct consume_tool *c, struct consumed_topic *topic, int32_t partitions_count) {
-    if (c->partition >= partitions_count)
-        report_fatal("the topic %s has no partition %d; its partitions are 0 to %d", c->topic,
-                     (int)c->partition, (int)partitions_count - 1);
-
-    /* All records of a partition that was created after the start are new. */
-    const int64_t offset =
-        c->has_looked && c->start_offset == RD_KAFKA_OFFSET_END ? RD_KAFKA_OFFSET_BEGINNING : c->start_offset;
-    for (int32_t i = topic->partitions_count; i < partitions_count; i++)
-        if ((c->partition < 0 || c->partition == i) &&
-            rd_kafka_consume_start_queue(topic->handle, i, offset, c->queue) != 0)
-            report_fatal("the topic %s cannot be read: %s", rd_kafka_topic_name(topic->handle),
-                         rd_kafka_err2str(rd_kafka_last_error()));
-}
-
-static void add_topic(struct consume_tool *c, const char *name, int32_t partitions_count) {
-    int32_t i = 0;
-    while (i < c->topics_count && strcmp(rd_kafka_topic_name(c->topics[i].handle), name) != 0)
-        i++;
-
-    if (i == c->topics_count) {
-        if (!MEM_RESERVE(c->topics, c->topics_room, i + 1))
-            needed(NULL);
-        c->topics[c->topics_count++] = (struct consumed_topic){.handle = handle_of(c, c->client.kafka, name)};
-    }
-    if (partitions_count <= c->topics[i].partitions_count)
-        return;
-
-    if (!c->group)
-        start_partitions(c, &c->topics[i], partitions_count);
-    c->topics[i].partitions_count = partitions_count;
-}
-
-/* False: no response. */
-static bool look_for_topic(struct consume_tool *c, rd_kafka_t *kafka) {
-    rd_kafka_topic_t *handle = handle_of(c, kafka, c->topic);
-    int32_t partitions_count = 0;
-    const rd_kafka_resp_err_t error = record_topic_look_up(&c->client, kafka, handle, &partitions_count);
-
-    if (!error && partitions_count > 0)
-        add_topic(c, c->topic, partitions_count);
-    rd_kafka_topic_destroy(handle);
-    return !error || error == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
-}
-
-static bool look_for_matches(struct consume_tool *c, rd_kafka_t *kafka) {
-    const struct str internal = STR("__consumer_offsets, __transaction_state, __share_group_state");
-    const rd_kafka_metadata_t *metadata = NULL;
-    if (rd_kafka_metadata(kafka, 1, NULL, &metadata, SILENT_MS))
-        return false;
-
-    for (int i = 0; i < metadata->topic_cnt; i++) {
-        const rd_kafka_metadata_topic_t *topic = &metadata->topics[i];
-        if (!topic->err && name_pattern_matches(&c->pattern, topic->topic) &&
-            !(c->excludes_internal && str_list_has(internal, str_of(topic->topic))))
-            add_topic(c, topic->topic, topic->partition_cnt);
-    }
-
-    rd_kafka_metadata_destroy(metadata);
-    return true;
-}
-
-/*
- * The consumer asks for its first topics itself, and so learns their leaders. Later, its request would wait
- * behind a fetch and delay the records.
- */
-static void look(struct consume_tool *c) {
-    const int32_t known_count = c->topics_count;
-    rd_kafka_t *peeker = side_client(&c->client.tool.side, SIDE_PEEKER);
-    rd_kafka_t *kafka = known_count == 0 ? c->client.kafka : peeker;
-    c->has_looked |= c->topic ? look_for_topic(c, kafka) : look_for_matches(c, kafka);
-    rd_kafka_poll(peeker, 0);
-
-    if (c->group && c->topics_count > known_count) {
-        c->is_joining |= known_count == 0;
-        membership_subscribe(c);
-    }
 }
 
 /* ---- records ---- */
@@ -210,9 +144,12 @@ static void take_error(struct consume_tool *c, const rd_kafka_message_t *message
     const char *kind = message->rkt ? "topic" : "group", *reason = rd_kafka_message_errstr(message);
 
     switch (message->err) {
+    case RD_KAFKA_RESP_ERR_INCONSISTENT_GROUP_PROTOCOL:
+        if (membership_turn_cooperative(c))
+            return;
+        break;
     case RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET:
     case RD_KAFKA_RESP_ERR__FATAL:
-    case RD_KAFKA_RESP_ERR_INCONSISTENT_GROUP_PROTOCOL:
     case RD_KAFKA_RESP_ERR_INVALID_SESSION_TIMEOUT:
     case RD_KAFKA_RESP_ERR_GROUP_MAX_SIZE_REACHED:
     case RD_KAFKA_RESP_ERR_INVALID_MSG:
@@ -244,8 +181,7 @@ static void wake_fetchers(struct consume_tool *c) {
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(c->topics_count);
     for (const struct consumed_topic *topic = c->topics; topic < c->topics + c->topics_count; topic++)
         for (int32_t i = 0; i < topic->partitions_count; i++)
-            rd_kafka_topic_partition_list_add(list, rd_kafka_topic_name(topic->handle), i)->offset =
-                RD_KAFKA_OFFSET_END;
+            rd_kafka_topic_partition_list_add(list, topic->name, i)->offset = RD_KAFKA_OFFSET_END;
 
     rd_kafka_offsets_for_times(c->client.kafka, list, WAKE_MS);
     rd_kafka_topic_partition_list_destroy(list);
@@ -269,7 +205,7 @@ static void take_run(struct consume_tool *c) {
         if (message->err && message->err != RD_KAFKA_RESP_ERR__PARTITION_EOF)
             take_error(c, message);
         else if (wants_records(c))
-            printer_add(&c->printer, message);
+            consume_take(c, message);
 
         c->burst_count++;
         c->burst_bytes += (int64_t)(message->len + message->key_len);
@@ -279,27 +215,52 @@ static void take_run(struct consume_tool *c) {
     printer_flush(&c->printer);
 }
 
-/* --timeout-ms counts neither a slow reader's time nor that of joining a group, which --timeout limits. */
-static bool has_timed_out(struct consume_tool *c, int64_t idle_ms) {
-    if (idle_ms < c->idle_ms_max || (c->is_joining && idle_ms < c->client.tool.side.timeout_ms))
-        return false;
+/* ---- the end ---- */
 
-    if (c->is_joining) {
-        fail(c);
+/*
+ * Whether --timeout-ms or the ends of the partitions end the command. Silence alone proves nothing: each
+ * partition must be at its end, and the broker must still answer. --timeout limits the wait for that.
+ */
+static bool has_ended(struct consume_tool *c, int64_t idle_ms) {
+    if (!c->stops_at_end && idle_ms < c->idle_ms_max)
+        return false;
+    if (c->stops_at_end && c->has_looked && c->topics_count == 0)
+        report_fatal("nothing is printed, because the user sees no topic that %s",
+                     c->topic ? "has this name" : "matches --include");
+
+    /* A look can add partitions. */
+    const bool has_answer =
+        c->stops_at_end ? c->has_looked : !c->is_joining && !consume_unfinished(c) && consume_look(c);
+    const char *partition = consume_unfinished(c);
+    if (has_answer && !c->is_joining && !partition)
+        return true;
+
+    if (idle_ms < c->client.tool.side.timeout_ms) {
+        if (partition && idle_ms >= CONSUME_SILENT_MS + (c->stops_at_end ? 0 : c->idle_ms_max))
+            report_note("waiting for the end of %s; --timeout limits that", partition);
+        return false;
+    }
+
+    fail(c);
+    if (c->is_joining)
         report_error("the group %s has not assigned partitions in time. Check its other members with "
                      "iggy-gateway-kafka groups --describe, or raise --timeout",
                      c->group);
-    }
+    else
+        report_error("records may be missing, because the broker has not confirmed the end of %s. Check the "
+                     "broker, or raise --timeout",
+                     partition ? partition : "the records");
     return true;
 }
 
 static void consume(struct consume_tool *c) {
-    look(c);
+    consume_look(c);
     int64_t looked_ms = clock_ms(), active_ms = looked_ms;
 
     /* Even --max-messages 0 gives a new group its offsets. */
-    while (wants_records(c) || (c->is_joining && !c->printer.has_stopped && !record_stop_signal)) {
-        const int64_t taken_count = c->printer.taken_count;
+    while (wants_records(c) ||
+           (c->records_max == 0 && c->is_joining && !c->printer.has_stopped && !record_stop_signal)) {
+        const int64_t received_count = c->received_count;
         const bool was_joining = c->is_joining;
         take_run(c);
 
@@ -309,19 +270,21 @@ static void consume(struct consume_tool *c) {
             side_report_failure(&c->client.tool.side);
         }
 
+        /* Neither a slow reader's time nor that of joining a group counts as idle. */
         const int64_t now_ms = clock_ms();
-        if (c->printer.taken_count > taken_count || c->is_joining != was_joining)
-            active_ms = now_ms;
-        else if (has_timed_out(c, now_ms - active_ms))
+        const bool is_active = c->received_count > received_count || (was_joining && !c->is_joining);
+        active_ms = is_active ? now_ms : active_ms;
+        if (!c->printer.has_stopped && (c->stops_at_end || !is_active) && has_ended(c, now_ms - active_ms))
             return;
 
         membership_commit_if_due(c, now_ms);
-        if (c->topics_count == 0 && now_ms - active_ms >= SILENT_MS)
+        if (c->topics_count == 0 && now_ms - active_ms >= CONSUME_SILENT_MS)
             report_note("waiting for %s%s",
                         c->topic ? "the topic " : "a topic that matches --include and that the user may see",
                         c->topic ? c->topic : "");
-        if (now_ms - looked_ms >= (c->topics_count == 0 ? FIRST_LOOK_MS : LOOK_MS) && wants_records(c)) {
-            look(c);
+        if (now_ms - looked_ms >= (c->topics_count == 0 ? FIRST_LOOK_MS : LOOK_MS) && wants_records(c) &&
+            !(c->stops_at_end && c->has_looked)) {
+            consume_look(c);
             looked_ms = clock_ms();
         }
     }
@@ -331,7 +294,7 @@ int consume_tool_run(char **words) {
     static struct consume_tool c;
     record_client_init(&c.client, words, RD_KAFKA_CONSUMER);
     read_options(&c);
-    printer_init(&c.printer, &c.client.tool);
+    printer_init(&c.printer, &c.client.tool, c.records_max);
     configure(&c);
 
     record_client_start(&c.client);
@@ -339,6 +302,7 @@ int consume_tool_run(char **words) {
     consume(&c);
     if (c.group)
         membership_end(&c);
+    printer_end(&c.printer);
 
     (void)fprintf(stderr, "Processed a total of %" PRId64 " messages\n", c.printer.printed_count);
     return record_client_exit_code(&c.client);

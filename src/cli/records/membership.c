@@ -55,8 +55,17 @@ static rd_kafka_resp_err_t commit(struct consume_tool *c) {
     return error;
 }
 
-/* The last commit for the current assignment. */
-static void release_positions(struct consume_tool *c) {
+static void remove_positions(struct consume_tool *c, const rd_kafka_topic_partition_list_t *partitions) {
+    assert(c->printer.marks_count == 0);
+    for (int i = 0; c->committed && i < partitions->cnt; i++) {
+        const rd_kafka_topic_partition_t *each = &partitions->elems[i];
+        rd_kafka_topic_partition_list_del(c->printer.positions, each->topic, each->partition);
+        rd_kafka_topic_partition_list_del(c->committed, each->topic, each->partition);
+    }
+}
+
+/* The last commit before partitions go to another member. */
+static void commit_or_fail(struct consume_tool *c) {
     const rd_kafka_resp_err_t error = commit(c);
     if (error) {
         report_error(
@@ -65,12 +74,6 @@ static void release_positions(struct consume_tool *c) {
             c->group, rd_kafka_err2str(error));
         c->client.tool.has_failed = true;
     }
-
-    if (c->printer.positions) {
-        rd_kafka_topic_partition_list_destroy(c->printer.positions);
-        rd_kafka_topic_partition_list_destroy(c->committed);
-    }
-    c->printer.positions = c->committed = NULL;
 }
 
 /* An offline partition must not stop the others. It gets its start from auto.offset.reset when it returns. */
@@ -89,21 +92,22 @@ static rd_kafka_resp_err_t remove_leaderless(struct consume_tool *c, rd_kafka_to
     return RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
-/* Sets the offsets in *starts to the committed ones, and where the group has none, to c->start_offset. */
-static rd_kafka_resp_err_t find_starts(struct consume_tool *c, rd_kafka_topic_partition_list_t *starts) {
+/* Fills *committed. Sets the offsets in *starts to those, and where the group has none, to c->start_offset. */
+static rd_kafka_resp_err_t find_starts(struct consume_tool *c, rd_kafka_topic_partition_list_t *committed,
+                                       rd_kafka_topic_partition_list_t *starts) {
     rd_kafka_t *kafka = c->client.kafka;
-    for (int i = 0; i < c->committed->cnt; i++)
-        c->committed->elems[i].err = RD_KAFKA_RESP_ERR_NO_ERROR;
+    for (int i = 0; i < committed->cnt; i++)
+        committed->elems[i].err = RD_KAFKA_RESP_ERR_NO_ERROR;
 
-    rd_kafka_resp_err_t error = rd_kafka_committed(kafka, c->committed, side_call_ms(&c->client.tool.side));
-    error = error ? error : first_error(c->committed);
+    rd_kafka_resp_err_t error = rd_kafka_committed(kafka, committed, side_call_ms(&c->client.tool.side));
+    error = error ? error : first_error(committed);
     if (error)
         return error;
 
     rd_kafka_topic_partition_list_t *missing = rd_kafka_topic_partition_list_new(0);
     for (int i = 0; i < starts->cnt; i++) {
         rd_kafka_topic_partition_t *each = &starts->elems[i];
-        each->offset = c->committed->elems[i].offset;
+        each->offset = committed->elems[i].offset;
         if (each->offset < 0 && c->start_offset != RD_KAFKA_OFFSET_INVALID)
             rd_kafka_topic_partition_list_add(missing, each->topic, each->partition)->offset =
                 c->start_offset;
@@ -127,15 +131,23 @@ static rd_kafka_resp_err_t find_starts(struct consume_tool *c, rd_kafka_topic_pa
  * start at its new end, and skip the records that have come in between.
  */
 static void take_positions(struct consume_tool *c, rd_kafka_topic_partition_list_t *assigned) {
-    assert(!c->printer.positions && !c->committed);
     const int64_t deadline_ms = clock_ms() + c->client.tool.side.timeout_ms;
-    c->committed = rd_kafka_topic_partition_list_copy(assigned);
+    rd_kafka_topic_partition_list_t *committed = rd_kafka_topic_partition_list_copy(assigned);
 
     rd_kafka_resp_err_t error;
-    while ((error = find_starts(c, assigned)) && !record_stop_signal && side_may_repeat(error, deadline_ms))
+    while ((error = find_starts(c, committed, assigned)) && !record_stop_signal &&
+           side_may_repeat(error, deadline_ms))
         continue;
 
-    c->printer.positions = rd_kafka_topic_partition_list_copy(error ? c->committed : assigned);
+    for (int i = 0; !error && i < assigned->cnt; i++) {
+        const rd_kafka_topic_partition_t *each = &assigned->elems[i];
+        rd_kafka_topic_partition_list_add(c->printer.positions, each->topic, each->partition)->offset =
+            each->offset;
+        rd_kafka_topic_partition_list_add(c->committed, each->topic, each->partition)->offset =
+            committed->elems[i].offset;
+    }
+    rd_kafka_topic_partition_list_destroy(committed);
+
     if (error) {
         report_error("the offsets of the group %s cannot be read: %s. %s", c->group, rd_kafka_err2str(error),
                      record_client_advice(&c->client, error, "Check the broker's log"));
@@ -143,36 +155,74 @@ static void take_positions(struct consume_tool *c, rd_kafka_topic_partition_list
     }
 }
 
+/* The list has the partitions that come or go. Without cooperative-sticky, those are all. */
 static void on_rebalance(rd_kafka_t *kafka, rd_kafka_resp_err_t event,
                          rd_kafka_topic_partition_list_t *partitions, void *opaque) {
     struct consume_tool *c = opaque;
     const bool is_assignment = event == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
-    release_positions(c);
+    printer_flush(&c->printer);
+    if (!is_assignment && !c->is_leaving)
+        commit_or_fail(c);
 
-    if (is_assignment && partitions->cnt > 0 && c->commit_interval_ms >= 0 && !c->is_leaving)
+    remove_positions(c, partitions);
+    if (is_assignment && partitions->cnt > 0 && c->committed && !c->is_leaving)
         take_positions(c, partitions);
-    rd_kafka_assign(kafka, is_assignment ? partitions : NULL);
-    c->is_joining &= !is_assignment;
+
+    for (int i = 0; i < partitions->cnt; i++) {
+        auto p = consume_partition(c, partitions->elems[i].topic, partitions->elems[i].partition);
+        p->is_assigned = is_assignment;
+        p->is_at_end &= c->stops_at_end;
+    }
+    c->is_joining = !is_assignment;
+
+    if (c->cooperative_conf)
+        rd_kafka_assign(kafka, is_assignment ? partitions : NULL);
+    else
+        rd_kafka_error_destroy(is_assignment ? rd_kafka_incremental_assign(kafka, partitions)
+                                             : rd_kafka_incremental_unassign(kafka, partitions));
 }
 
 void membership_configure(struct consume_tool *c) {
-    record_client_set(&c->client, "enable.partition.eof", "true");
     rd_kafka_conf_set_rebalance_cb(c->client.conf, on_rebalance);
+    c->cooperative_conf = rd_kafka_conf_dup(c->client.conf);
+    rd_kafka_conf_set(c->cooperative_conf, "partition.assignment.strategy", "cooperative-sticky", NULL, 0);
+
+    if (c->commit_interval_ms >= 0) {
+        c->printer.positions = rd_kafka_topic_partition_list_new(0);
+        c->committed = rd_kafka_topic_partition_list_new(0);
+    }
 }
 
 void membership_subscribe(struct consume_tool *c) {
     assert(c->group && c->topics_count > 0);
     rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(c->topics_count);
     for (int32_t i = 0; i < c->topics_count; i++)
-        rd_kafka_topic_partition_list_add(topics, rd_kafka_topic_name(c->topics[i].handle),
-                                          RD_KAFKA_PARTITION_UA);
+        rd_kafka_topic_partition_list_add(topics, c->topics[i].name, RD_KAFKA_PARTITION_UA);
 
+    c->is_joining = true;
     const rd_kafka_resp_err_t error = rd_kafka_subscribe(c->client.kafka, topics);
     rd_kafka_topic_partition_list_destroy(topics);
     if (error) {
         report_error("the group %s cannot be joined: %s", c->group, rd_kafka_err2str(error));
         c->printer.has_stopped = c->client.tool.has_failed = true;
     }
+}
+
+/* The library cannot offer both kinds of assignors at once. The closed client stays: its end can hang. */
+bool membership_turn_cooperative(struct consume_tool *c) {
+    if (!c->cooperative_conf)
+        return false;
+    membership_end(c);
+
+    char reason[SIDE_REASON_BYTES];
+    c->client.kafka = rd_kafka_new(RD_KAFKA_CONSUMER, c->cooperative_conf, reason, sizeof reason);
+    if (!c->client.kafka)
+        report_fatal("the group %s cannot be joined: %s", c->group, reason);
+
+    c->cooperative_conf = NULL;
+    c->is_leaving = false;
+    membership_subscribe(c);
+    return true;
 }
 
 void membership_commit_if_due(struct consume_tool *c, int64_t now_ms) {
@@ -188,7 +238,7 @@ void membership_commit_if_due(struct consume_tool *c, int64_t now_ms) {
 void membership_end(struct consume_tool *c) {
     rd_kafka_t *kafka = c->client.kafka;
     c->is_leaving = true;
-    release_positions(c);
+    commit_or_fail(c);
 
     /* Without this, the next member would wait for the session to expire. rd_kafka_consumer_close can hang. */
     const int64_t deadline_ms = clock_ms() + LEAVE_MS;

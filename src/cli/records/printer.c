@@ -1,17 +1,24 @@
 #include "cli/records/printer.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <jansson.h>
 #include <limits.h>
+#include <openssl/evp.h>
 #include <poll.h>
 #include <stdio.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/mem.h"
+#include "base/utf8.h"
 #include "cli/records/record_client.h"
 
 #define FLUSH_BYTES 65536
 #define FLUSH_MARKS 8192
+#define READER_MS   10000 /* of a wait for the reader of a pipe, before a note or the end */
 
 /* ---- options ---- */
 
@@ -38,8 +45,10 @@ static int number_bytes_of(struct admin_tool *t, const char *deserializer) {
     tool_refuse(t, TOOL_TEXT(t, "the deserializer %s is not supported", deserializer));
 }
 
-void printer_init(struct record_printer *p, struct admin_tool *t) {
+void printer_init(struct record_printer *p, struct admin_tool *t, int64_t records_max) {
     *p = (struct record_printer){.tool = t,
+                                 .records_max = records_max,
+                                 .is_json = t->args.value[ARG_CONSUME_JSON] != NULL,
                                  .has_value = true,
                                  .key_separator = STR("\t"),
                                  .line_separator = STR("\n"),
@@ -63,6 +72,8 @@ void printer_init(struct record_printer *p, struct admin_tool *t) {
         {"value.deserializer", .text = &value_class},
         {"headers.deserializer", .text = &header_class},
     };
+    if (p->is_json && t->args.value[ARG_FORMATTER_PROPERTY])
+        tool_refuse(t, "--json excludes --formatter-property");
     record_properties_read(t, ARG_FORMATTER_PROPERTY, known, COUNT_OF(known));
     p->key_bytes = number_bytes_of(t, key_class.ptr);
     p->value_bytes = number_bytes_of(t, value_class.ptr);
@@ -78,14 +89,19 @@ void printer_init(struct record_printer *p, struct admin_tool *t) {
 
 /* ---- the format ---- */
 
-static void put(struct record_printer *p, const void *bytes, size_t len) {
-    if (len == 0)
-        return;
+/* Returns the end of the buffer, after which len bytes are free. */
+static char *room_for(struct record_printer *p, size_t len) {
     if (len > (size_t)(p->room - p->len) &&
         (len > (size_t)(INT32_MAX - p->len) || !MEM_RESERVE(p->buffer, p->room, p->len + (int32_t)len)))
         needed(NULL);
+    return p->buffer + p->len;
+}
 
-    memcpy(p->buffer + p->len, bytes, len);
+static void put(struct record_printer *p, const void *bytes, size_t len) {
+    if (len == 0)
+        return;
+
+    memcpy(room_for(p, len), bytes, len);
     p->len += (int32_t)len;
 }
 
@@ -98,6 +114,27 @@ static void put_number(struct record_printer *p, const char *label, int64_t numb
     put(p, text, (size_t)snprintf(text, sizeof text, "%s%" PRId64, label, number));
 }
 
+static int put_dumped(const char *bytes, size_t len, void *printer) {
+    put(printer, bytes, len);
+    return 0;
+}
+
+/* A JSON string holds only UTF-8. Other bytes become an object, which no text can be mistaken for. */
+static void put_json_bytes(struct record_printer *p, const void *bytes, size_t len) {
+    if (utf8_is_valid(bytes, len)) {
+        json_t *text = needed(json_stringn_nocheck(bytes, len));
+        if (json_dump_callback(text, put_dumped, p, JSON_ENCODE_ANY) != 0)
+            needed(NULL);
+        json_decref(text);
+        return;
+    }
+
+    put_text(p, STR("{\"base64\":\""));
+    unsigned char *encoded = (unsigned char *)room_for(p, len / 3 * 4 + 5);
+    p->len += EVP_EncodeBlock(encoded, bytes, (int)len);
+    put_text(p, STR("\"}"));
+}
+
 /* False: the field does not have the size of its number. */
 static bool put_field(struct record_printer *p, const void *field, size_t len, int number_bytes) {
     if (!field) {
@@ -105,7 +142,7 @@ static bool put_field(struct record_printer *p, const void *field, size_t len, i
         return true;
     }
     if (number_bytes == 0) {
-        put(p, field, len);
+        (p->is_json ? put_json_bytes : put)(p, field, len);
         return true;
     }
     if (len != (size_t)number_bytes)
@@ -123,7 +160,7 @@ static bool put_headers(struct record_printer *p, const rd_kafka_message_t *mess
     rd_kafka_headers_t *headers = NULL;
     const rd_kafka_resp_err_t error = rd_kafka_message_headers(message, &headers);
     if (error || rd_kafka_header_cnt(headers) == 0) {
-        put_text(p, STR("NO_HEADERS"));
+        put_text(p, p->is_json ? STR("") : STR("NO_HEADERS"));
         return !error || error == RD_KAFKA_RESP_ERR__NOENT;
     }
 
@@ -132,10 +169,12 @@ static bool put_headers(struct record_printer *p, const rd_kafka_message_t *mess
     for (size_t i = 0, len = 0; !rd_kafka_header_get_all(headers, i, &name, &value, &len); i++) {
         if (i > 0)
             put_text(p, p->headers_separator);
-        put_text(p, str_of(name));
-        put_text(p, STR(":"));
+        put_text(p, p->is_json ? STR("{\"key\":") : STR(""));
+        put_field(p, name, strlen(name), 0);
+        put_text(p, p->is_json ? STR(",\"value\":") : STR(":"));
         if (!put_field(p, value, len, p->header_bytes))
             return false;
+        put_text(p, p->is_json ? STR("}") : STR(""));
     }
     return true;
 }
@@ -177,6 +216,30 @@ static bool put_record(struct record_printer *p, const rd_kafka_message_t *m) {
     return true;
 }
 
+/* The same as a JSON object. */
+static bool put_json_record(struct record_printer *p, const rd_kafka_message_t *m) {
+    const char *topic = rd_kafka_topic_name(m->rkt);
+    put_text(p, STR("{\"topic\":"));
+    put_json_bytes(p, topic, strlen(topic));
+    put_number(p, ",\"partition\":", m->partition);
+    put_number(p, ",\"offset\":", m->offset);
+
+    const int64_t wall_ms = rd_kafka_message_timestamp(m, NULL);
+    if (wall_ms == -1)
+        put_text(p, STR(",\"timestamp\":null"));
+    else
+        put_number(p, ",\"timestamp\":", wall_ms);
+
+    put_text(p, STR(",\"key\":"));
+    bool fits = put_field(p, m->key, m->key_len, p->key_bytes);
+    put_text(p, STR(",\"headers\":["));
+    fits &= put_headers(p, m);
+    put_text(p, STR("],\"value\":"));
+    fits &= put_field(p, m->payload, m->len, p->value_bytes);
+    put_text(p, STR("}\n"));
+    return fits;
+}
+
 /* ---- the output ---- */
 
 /* Records come in runs of one partition, so the search starts at the last result. */
@@ -197,7 +260,7 @@ void printer_add(struct record_printer *p, const rd_kafka_message_t *message) {
     const bool is_record = !message->err;
     const int32_t begin = p->len;
 
-    if (is_record && !put_record(p, message)) {
+    if (is_record && !(p->is_json ? put_json_record : put_record)(p, message)) {
         p->len = begin;
         printer_flush(p);
         report_error("the record at offset %" PRId64 " of %s, partition %d, does not fit the deserializer. "
@@ -221,31 +284,80 @@ void printer_add(struct record_printer *p, const rd_kafka_message_t *message) {
         printer_flush(p);
 }
 
-/* A pipe takes up to PIPE_BUF bytes whole or not at all, so a signal cuts only a larger record. */
+static void fail_output(struct record_printer *p, int error) {
+    report_error("the standard output cannot be written: %s", strerror(error));
+    p->tool->has_failed = true;
+}
+
+/* FIONREAD also works after the reader has gone. */
+static int unread_bytes(void) {
+    int count = 0;
+    return ioctl(STDOUT_FILENO, FIONREAD, &count) == 0 ? count : 0;
+}
+
+/*
+ * False: the pipe is not empty, and its reader has gone or a signal is overdue. The last wait also gives up,
+ * because a program may read only after this process has ended.
+ */
+static bool wait_for_reader(struct record_printer *p, bool is_last) {
+    const int64_t late_ms = clock_ms() + READER_MS;
+    struct pollfd output = {.fd = STDOUT_FILENO, .events = POLLOUT};
+
+    while (unread_bytes() > 0) {
+        const bool is_closed = output.revents & POLLERR, is_late = clock_ms() >= late_ms;
+        if (is_closed)
+            fail_output(p, EPIPE);
+        else if (is_late && p->positions)
+            report_note(
+                "the reader of the pipe has not taken a record, which therefore is not committed. Read "
+                "the output while this command runs, or send it to a file");
+        if (is_closed || record_stop_is_overdue || (is_late && is_last))
+            return false;
+
+        /* Only a pipe of one page is empty whenever it is writable. */
+        if (output.revents & POLLOUT)
+            poll(NULL, 0, 1);
+        poll(&output, 1, RECORD_POLL_MS);
+    }
+    return true;
+}
+
+/*
+ * A pipe takes up to PIPE_BUF bytes whole or not at all, so a signal cuts only a larger record. A reader such
+ * as head takes all that the pipe holds, and drops the rest. So records that are committed go one at a time.
+ */
 static int32_t write_end(const struct record_printer *p, int32_t done, int32_t *mark) {
     if (!p->is_pipe)
         return p->len;
 
     while (p->marks[*mark].end <= done ||
-           (*mark + 1 < p->marks_count && p->marks[*mark + 1].end - done <= PIPE_BUF))
+           (!p->positions && *mark + 1 < p->marks_count && p->marks[*mark + 1].end - done <= PIPE_BUF))
         ++*mark;
     assert(*mark < p->marks_count);
     return p->marks[*mark].end;
 }
 
-/* Returns the bytes that were written. */
+/* Returns the bytes that were delivered. */
 static int32_t write_buffer(struct record_printer *p) {
+    const bool waits = p->is_pipe && p->positions;
+    if (waits && p->pipe_bytes == 0) {
+        const int capacity_bytes = fcntl(STDOUT_FILENO, F_GETPIPE_SZ);
+        p->pipe_bytes = fcntl(STDOUT_FILENO, F_SETPIPE_SZ, PIPE_BUF) > 0 ? capacity_bytes : 0;
+    }
+
     int32_t done = 0, mark = 0;
     while (done < p->len) {
         const ssize_t len =
             write(STDOUT_FILENO, p->buffer + done, (size_t)(write_end(p, done, &mark) - done));
+        const bool is_last = done + len == p->len && p->taken_count == p->records_max;
+        if (len > 0 && waits && !wait_for_reader(p, is_last))
+            break;
         done += len > 0 ? (int32_t)len : 0;
 
         if (len < 0 && errno == EAGAIN) {
             poll(&(struct pollfd){.fd = STDOUT_FILENO, .events = POLLOUT}, 1, RECORD_POLL_MS);
         } else if (len < 0 && errno != EINTR) {
-            report_error("the standard output cannot be written: %s", strerror(errno));
-            p->tool->has_failed = true;
+            fail_output(p, errno);
             break;
         }
         if (record_stop_is_overdue)
@@ -270,4 +382,12 @@ void printer_flush(struct record_printer *p) {
     if (done < p->len && done > whole && !p->tool->has_failed)
         report_note("the last record is cut off, because the standard output takes no more");
     p->len = p->marks_count = 0;
+}
+
+void printer_end(struct record_printer *p) {
+    assert(p->len == 0);
+    if (p->pipe_bytes > 0)
+        fcntl(STDOUT_FILENO, F_SETPIPE_SZ, p->pipe_bytes);
+    if (p->is_pipe && !p->positions && p->printed_count > 0 && !p->has_stopped && !record_stop_signal)
+        wait_for_reader(p, true);
 }

@@ -194,12 +194,12 @@ def test_a_signal_delivers_the_complete_lines_that_were_read(topic, number):
 
 
 @pytest.mark.parametrize("ending", ["signal", "closed"])
-def test_a_group_commits_the_whole_records_in_a_full_pipe(topic, ending):
-    """Each of these lines takes a page of the pipe."""
+def test_a_group_commits_no_record_that_is_still_in_the_pipe(topic, ending):
     topic.write([b"%02999d" % number for number in range(100)])
-    consumer = topic.start("consume --group @ --from-beginning")
-    count = fcntl.fcntl(consumer.stdout, fcntl.F_GETPIPE_SZ) // 4096
-    wait_until(lambda: unread_bytes(consumer.stdout) == count * 3000)
+    consumer, count = topic.start("consume --group @ --from-beginning"), 3
+    for _ in range(count):
+        consumer.stdout.readline()
+    assert consumer.stdout.read(1) == b"0"
 
     if ending == "signal":
         consumer.terminate()
@@ -359,6 +359,9 @@ def test_a_refusal_names_the_missing_permission(topic, tmp_path, kind):
         ("consume --formatter kafka.NoOpMessageFormatter", 2, "NoOpMessageFormatter is not supported"),
         ("consume --value-deserializer my.Avro", 2, "my.Avro is not supported"),
         ("consume --include (", 2, "--include"),
+        ("consume --last 0", 2, "--last needs a number from 1"),
+        ("consume --last 1 --group g", 1, "--last excludes --group"),
+        ("consume --json --property print.key=true", 2, "--json excludes"),
         ("consume --partition 1", 1, "has no partition 1"),
         ("produce --property parse.key=yes", 0, "parse.key is neither true nor false"),
     ],
