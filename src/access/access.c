@@ -12,6 +12,7 @@
 
 struct access {
     struct access_settings settings;
+    bool refuses_well_known;
     pthread_mutex_t lock; /* protects the next six; held for short computations only */
     struct peers peers, proxies;
     struct link queues[PEER_HISTORIES]; /* struct access_login that wait for a slot, oldest first */
@@ -41,6 +42,10 @@ void access_free(struct access *a) {
     peers_release(&a->proxies);
     pthread_mutex_destroy(&a->lock);
     mem_free(a);
+}
+
+void access_refuse_well_known(struct access *a) {
+    a->refuses_well_known = true;
 }
 
 static int64_t now_ms(const struct access_login *l) {
@@ -121,6 +126,28 @@ static void login_refuse(struct access_login *l) {
         login_end(l, ST_LOGIN_REFUSED);
 }
 
+/* SCRAM sends no password, so the stored keys show whether it is the well-known one. */
+static bool login_is_well_known(const struct access_login *l) {
+    struct users *users = l->access->settings.users;
+    if (l->user.id != USERS_ROOT_ID || l->by_token || l->by_certificate)
+        return false;
+    return str_equal(l->password, STR(WELL_KNOWN_PASSWORD)) || (users && users_root_has_known_keys(users));
+}
+
+/* Ends a login whose credentials are right. To the client, a refusal looks like that of a wrong password. */
+static void login_admit(struct access_login *l) {
+    if (!l->access->refuses_well_known || !l->is_public || !login_is_well_known(l)) {
+        login_accept(l);
+        return;
+    }
+
+    log_line_limited(LOG_WARN, "access",
+                     "refused the root user's well-known password on a listener for other machines",
+                     LSTR("user", l->name), LTEXT("help", "docs/SECURITY.md#passwords"));
+    l->code = IGGY_ERR_INVALID_CREDENTIALS;
+    login_refuse(l);
+}
+
 /* ---- slots ---- */
 
 static void login_on_slot(struct op *op);
@@ -194,7 +221,7 @@ static bool login_ends_early(struct access_login *l) {
     else if (login_is_blocked(l))
         login_end(l, ST_POLICY);
     else if (settings->source->recall && settings->source->recall(settings->ctx, l))
-        login_accept(l);
+        login_admit(l);
     else
         return false;
     return true;
@@ -202,7 +229,7 @@ static bool login_ends_early(struct access_login *l) {
 
 static void login_settle(struct access_login *l) {
     if (l->checked == ST_OK)
-        login_accept(l);
+        login_admit(l);
     else if (l->checked == ST_LOGIN_REFUSED && !l->by_certificate)
         login_refuse(l);
     else

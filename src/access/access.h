@@ -26,7 +26,6 @@
 
 /* For the log, when a login ends with ST_POLICY. */
 #define ACCESS_BLOCKED_TEXT "wrong passwords from this address block this login for up to 30 s"
-#define WELL_KNOWN_PASSWORD "iggy" /* of ./run and compose.yaml */
 
 struct access;
 
@@ -55,6 +54,7 @@ struct access_login {
     bool by_token;       /* password is an access token, and name is ignored */
     bool by_certificate; /* name is proved: no password, block or delay. ST_DENIED: users are not readable */
     bool is_forwarded;   /* peer is a proxy: the user's host is unknown, and a separate block list applies */
+    bool is_public;      /* the listener is not on a loopback address: see access_refuse_well_known */
     bool excludes_root;  /* the first user and access_settings.own_name are refused */
     const char *peer;    /* "IP:port" or an IP address; only needed until access_log_in returns */
 
@@ -114,6 +114,9 @@ struct access_settings {
 /* ST_NO_MEMORY. */
 MUST_USE enum status access_new(const struct access_settings *settings, struct access **out);
 void access_free(struct access *a); /* after the loops have stopped; takes NULL */
+
+/* From now on, root's logins with is_public and WELL_KNOWN_PASSWORD are refused. Call it before any login. */
+void access_refuse_well_known(struct access *a);
 
 /* Starts a login, on login->op.loop. op_cancel ends its waits. */
 void access_log_in(struct access *a, struct access_login *login);

@@ -9,6 +9,7 @@
 #include "app/image_start.h"
 #include "app/monitor.h"
 #include "app/parts.h"
+#include "app/protections.h"
 #include "app/root_user.h"
 #include "app/server.h"
 #include "app/version.h"
@@ -37,7 +38,7 @@ static int refuse(enum status st, const struct config_report *report) {
 }
 
 static int check(const struct config *config, struct config_report *report) {
-    if (!parts_check(config))
+    if (!parts_check(config) || !protections_check(config))
         return EXIT_SETTINGS;
     config_print(config, stdout);
     print_report(LOG_WARN, "warning: ", &image.plan.warnings);

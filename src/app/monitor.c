@@ -94,15 +94,24 @@ static int check_login(void *user, const struct http_request *r, struct str name
         return 503;
     }
 
-    int status = name.len >= 0 ? check_user(reader, r, name, password) : 401;
-    if (status == 429 || status == 503)
+    /* A web page could have sent this login, by DNS rebinding (http.h). */
+    const bool is_unsafe = !r->has_inner_host && str_equal(password, STR(WELL_KNOWN_PASSWORD));
+    const int status = is_unsafe ? 403 : name.len >= 0 ? check_user(reader, r, name, password) : 401;
+    if (is_unsafe)
+        fputs(
+            "This password is well known, so it needs a URL with an IP address or a name without a dot, and "
+            "no proxy. Set another password, or IGGY_KAFKA_HTTP_PUBLIC_METRICS=true.\n",
+            to);
+    else if (status == 429 || status == 503)
         fputs("The login was not checked. Try again later.\n", to);
     else if (status != 200)
         fputs("This page needs the name and password of an Iggy user with the permission read_servers.\n",
               to);
     if (status != 200 && name.len >= 0)
         log_line_limited(LOG_WARN, "app", "refused a login on the address for health checks and metrics",
-                         LSTR("user", name), LTEXT("peer", r->peer));
+                         LSTR("user", name), LTEXT("peer", r->peer),
+                         is_unsafe ? LTEXT("reason", "a well-known password, with a domain name or a proxy")
+                                   : (struct log_field){0});
     return status;
 }
 

@@ -21,6 +21,7 @@
 #include "app/monitor.h"
 #include "app/notify.h"
 #include "app/parts.h"
+#include "app/protections.h"
 #include "backend/embedded/embedded.h"
 #include "backend/iggy/iggy_backend.h"
 #include "base/address.h"
@@ -372,6 +373,8 @@ int server_run(const struct config *config, bool (*on_ready)(const struct config
     p.has_wrong_file = st == ST_CORRUPT;
     if (!st)
         st = parts_build(&p);
+    if (!st)
+        st = protections_apply(&p);
     if (!st && (st = server_open(&p)))
         _exit(st != ST_CANCELED); /* no connection was accepted, so there is nothing to save */
     const bool is_declined = !st && on_ready && !on_ready(config, monitor.http != NULL);

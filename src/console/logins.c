@@ -20,8 +20,11 @@ static int http_status_of(enum status login) {
 
 int console_log_in(struct kafka *k, const struct http_request *r, struct str name, struct str password,
                    struct access_user *out) {
-    struct ask a = {
-        .login = {.name = name, .password = password, .is_forwarded = r->is_forwarded, .peer = r->peer}};
+    struct ask a = {.login = {.name = name,
+                              .password = password,
+                              .is_forwarded = r->is_forwarded,
+                              .is_public = r->is_public,
+                              .peer = r->peer}};
     ask(k, &a, ask_login);
 
     if (!a.op.status)

@@ -3,6 +3,7 @@
 #include "base/address.h"
 
 #include <arpa/inet.h>
+#include <fnmatch.h>
 #include <stdio.h>
 
 bool http_host_is_safe(struct str host) {
@@ -15,6 +16,20 @@ bool http_host_is_safe(struct str host) {
     const struct address a = address_parse(text);
     return (a.host.len == 9 && strncasecmp(text, "localhost", 9) == 0) || a.family == AF_INET ||
            (a.family == AF_INET6 && text[0] == '[');
+}
+
+bool http_host_is_inner(struct str host) {
+    return http_host_is_safe(host) || (host.len > 0 && !memchr(host.ptr, '.', (size_t)host.len));
+}
+
+bool http_header_is_of_proxy(const char *name) {
+    static const char *const patterns[] = {"Via",          "Forwarded",        "X-Forwarded-*",
+                                           "X-Original-*", "X-Envoy-*",        "*-Real-IP",
+                                           "*-Client-IP",  "CF-Connecting-IP", "CDN-Loop"};
+    for (size_t i = 0; i < COUNT_OF(patterns); i++)
+        if (fnmatch(patterns[i], name, FNM_CASEFOLD) == 0)
+            return true;
+    return false;
 }
 
 bool http_peer_is_loopback(const struct sockaddr *peer, char *text_out, size_t text_bytes) {

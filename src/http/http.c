@@ -6,6 +6,7 @@
 #include <microhttpd.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "base/mem.h"
 #include "http/host.h"
 #include "http/places.h"
@@ -25,6 +26,7 @@
 struct http {
     struct http_settings settings;
     int fd, port; /* the daemon has a copy of fd */
+    bool is_public;
     struct MHD_Daemon *daemon;
     struct places places;
 };
@@ -42,13 +44,16 @@ static const char *header_of(struct MHD_Connection *c, const char *name) {
     return MHD_lookup_connection_value(c, MHD_HEADER_KIND, name);
 }
 
-static bool is_forwarded(struct MHD_Connection *c) {
-    static const char *const headers[] = {"Forwarded",         "X-Forwarded-For", "X-Forwarded-Host",
-                                          "X-Forwarded-Proto", "X-Real-IP",       "Via"};
-    for (size_t i = 0; i < COUNT_OF(headers); i++)
-        if (header_of(c, headers[i]))
-            return true;
-    return false;
+static enum MHD_Result find_proxy_header(void *is_found, enum MHD_ValueKind, const char *name, const char *) {
+    *(bool *)is_found |= http_header_is_of_proxy(name);
+    return MHD_YES;
+}
+
+/* nginx adds no header by default, but can show itself by HTTP/1.0 with a Host, which no browser sends. */
+static bool is_forwarded(struct MHD_Connection *c, const char *version) {
+    bool is_found = strcmp(version, MHD_HTTP_VERSION_1_0) == 0 && header_of(c, MHD_HTTP_HEADER_HOST);
+    MHD_get_connection_values(c, MHD_HEADER_KIND, find_proxy_header, &is_found);
+    return is_found;
 }
 
 /* Returns whether the peer has a loopback address. */
@@ -57,10 +62,13 @@ static bool read_peer(struct MHD_Connection *c, char out[PLACE_PEER_BYTES]) {
     return info && http_peer_is_loopback(info->client_addr, out, PLACE_PEER_BYTES);
 }
 
-static struct http_request read_request(const struct http *h, struct MHD_Connection *c) {
-    const char *host = header_of(c, MHD_HTTP_HEADER_HOST);
-    struct http_request r = {.is_forwarded = is_forwarded(c), .peer = "?", .connection = c};
-    r.has_safe_host = http_host_is_safe(host ? str_of(host) : STR_NULL) && !r.is_forwarded;
+static struct http_request read_request(const struct http *h, struct MHD_Connection *c, const char *version) {
+    const char *header = header_of(c, MHD_HTTP_HEADER_HOST);
+    const struct str host = header ? str_of(header) : STR_NULL;
+    struct http_request r = {
+        .is_forwarded = is_forwarded(c, version), .is_public = h->is_public, .peer = "?", .connection = c};
+    r.has_safe_host = http_host_is_safe(host) && !r.is_forwarded;
+    r.has_inner_host = http_host_is_inner(host) && !r.is_forwarded;
     r.local = read_peer(c, r.peer) && r.has_safe_host && !h->settings.trusts_nobody;
     return r;
 }
@@ -108,8 +116,9 @@ static const char *methods_of(const struct http_page *page) {
 
 /* Returns the HTTP status. page: NULL if no page has the path. site_type_out: set if the site has answered. */
 static int write_body(const struct http *h, const struct http_page *page, struct MHD_Connection *c,
-                      const char *method, const char *path, const char **site_type_out, FILE *to) {
-    const struct http_request r = read_request(h, c);
+                      const char *method, const char *path, const char *version, const char **site_type_out,
+                      FILE *to) {
+    const struct http_request r = read_request(h, c, version);
     const bool is_allowed = strcmp(method, MHD_HTTP_METHOD_GET) == 0 ||
                             strcmp(method, MHD_HTTP_METHOD_HEAD) == 0 ||
                             (page && strcmp(method, MHD_HTTP_METHOD_OPTIONS) == 0);
@@ -173,7 +182,7 @@ static struct place *place_of(struct MHD_Connection *c) {
 }
 
 static enum MHD_Result answer_request(void *user, struct MHD_Connection *c, const char *path,
-                                      const char *method, const char *, const char *, size_t *,
+                                      const char *method, const char *version, const char *, size_t *,
                                       void **begun) {
     struct http *h = user;
     const struct http_page *page = find_page(h, path);
@@ -192,7 +201,7 @@ static enum MHD_Result answer_request(void *user, struct MHD_Connection *c, cons
     const char *site_type = NULL;
     int status = MHD_HTTP_SERVICE_UNAVAILABLE;
     if (place_begin_answer(&h->places, place_of(c), page ? page->rank : 0))
-        status = write_body(h, page, c, method, path, &site_type, to);
+        status = write_body(h, page, c, method, path, version, &site_type, to);
     else
         fputs("Too many requests are under way. Try again later.\n", to);
     place_end_answer(&h->places, place_of(c));
@@ -279,6 +288,7 @@ enum status http_new(const struct http_settings *settings, struct http **out) {
     if (!h)
         return ST_NO_MEMORY;
     h->settings = *settings;
+    h->is_public = !address_is_loopback(settings->address);
     places_init(&h->places);
     enum status st = listener_socket(settings->address, &h->fd, &h->port);
     if (!st && (st = http_reload(h)))

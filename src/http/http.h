@@ -2,7 +2,7 @@
  * A small HTTP server for health checks, metrics and the console. It answers GET and HEAD, and a page treats
  * OPTIONS as GET. Pages may block, because the server has its own threads.
  *
- * A request is local if it comes from a loopback address, its Host header is an IP address or localhost, and no proxy has marked it as forwarded. Each
+ * A request is local if it comes from a loopback address, its Host header is an IP address or localhost, and it shows no sign of a proxy. Each
  * page decides whether other requests need a login. Without the check of the Host header, a web page could point its own name to a loopback address, and read the pages through the browser of
  * a user of this machine (DNS rebinding).
  */
@@ -18,9 +18,11 @@ struct http;
 
 struct http_request {
     bool local;
-    bool has_safe_host; /* an IP address or localhost, and not through a proxy */
-    bool is_forwarded;  /* it has a header of a proxy, so peer is not the client */
-    char peer[64];      /* its IP address */
+    bool has_safe_host;  /* an IP address or localhost, and not through a proxy */
+    bool has_inner_host; /* has_safe_host, or the same with a name without a dot, as of a container */
+    bool is_forwarded;   /* it shows a sign of a proxy, so peer is not the client */
+    bool is_public;      /* the server is not on a loopback address */
+    char peer[64];       /* its IP address */
     struct MHD_Connection *connection;
 };
 

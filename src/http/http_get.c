@@ -37,7 +37,8 @@ static int connect_to(const char *address) {
 /* Send the request, and read the answer until the server closes or text is full. ssl may be NULL. False: errno. */
 static bool exchange(int fd, SSL *ssl, const char *address, const char *path, char *text, size_t text_bytes) {
     size_t used = 0;
-    int len = snprintf(text, text_bytes, "GET %s HTTP/1.0\r\nHost: %s\r\n\r\n", path, address);
+    int len =
+        snprintf(text, text_bytes, "GET %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", path, address);
     if ((ssl ? SSL_write(ssl, text, len) : send(fd, text, (size_t)len, MSG_NOSIGNAL)) != len)
         return false;
     while (used < text_bytes - 1) {

@@ -17,7 +17,7 @@ struct listener;
 struct tls;
 
 struct iggy_server_settings {
-    const char *bind_address; /* "IP:port"; port 0: any */
+    const char *bind_address; /* "IP:port"; port 0: any. Borrowed until iggy_server_free */
     int64_t connections_max, read_ms, write_ms;
     int64_t connections_per_ip_max;         /* 0: no limit */
     uint32_t version_least, version_newest; /* protocol versions of clients: from IGGY_0_11 to IGGY_NEWEST */

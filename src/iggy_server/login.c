@@ -5,6 +5,7 @@
  */
 #include "iggy/login.h"
 #include "access/access.h"
+#include "base/address.h"
 #include "base/logging.h"
 #include "iggy/codec.h"
 #include "iggy/own_listener.h"
@@ -123,6 +124,7 @@ void command_log_in(struct command *cmd) {
             (struct access_login){.name = in->password.username,
                                   .password = in->by_token ? in->token.token : in->password.password,
                                   .by_token = in->by_token,
+                                  .is_public = !address_is_loopback(cmd->server->settings.bind_address),
                                   .peer = peer_of(cmd)};
         client_run_alone(cmd->client, cmd);
         op_init(&check->login.op, cmd->loop, login_on_checked);

@@ -78,6 +78,7 @@ struct kafka_listener {
     struct str name, advertised_host; /* terminated; owned */
     int32_t advertised_port;
     bool has_tls, has_logins, only_reads_and_writes;
+    bool is_public; /* not on a loopback address */
     const struct principals *principals;
     struct listener *listener; /* owned */
     struct op drained;

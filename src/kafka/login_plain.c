@@ -43,6 +43,7 @@ void plain_on_token(struct request *r) {
     if (!plain_split(sasl_authenticate_in(r)->auth_bytes, &p->login.name, &p->login.password))
         p->login.name = p->login.password = STR("");
     p->login.peer = session_peer(r->session);
+    p->login.is_public = r->session->listener->is_public;
     op_init(&p->login.op, r->loop, plain_on_checked);
     r->parked = &p->login.op;
     access_log_in(r->kafka->access, &p->login);

@@ -40,6 +40,7 @@ static void scram_end(struct request *r, struct scram_end *e, enum status checke
     e->request = r;
     e->login.name = str_of(s->messages.name);
     e->login.peer = session_peer(r->session);
+    e->login.is_public = r->session->listener->is_public;
     op_init(&e->login.op, r->loop, scram_on_done);
     r->parked = &e->login.op;
     /* A malformed message is treated as a wrong password. */

@@ -54,7 +54,7 @@ static bool group_needs_manager(const struct request *r, enum user_action action
     return action == ACTION_DELETE_GROUP || action == ACTION_CONFIGURE_GROUP || group_is_foreign(r, group);
 }
 
-/* Where no ACL of groups decides, the rights on topics do (D13-31). */
+/* Where no ACL of groups decides, Iggy's permissions on topics do (D13-31). */
 static enum status group_may(const struct request *r, enum user_action action, struct str group) {
     enum verdict verdict = access_verdict(r->user, &(struct question){.action = action, .name = group});
     if (verdict != VERDICT_NO_RULE)
@@ -63,10 +63,10 @@ static enum status group_may(const struct request *r, enum user_action action, s
         return ST_DENIED;
 
     if (!group_needs_manager(r, action, group))
-        return may(r, ACTION_POLL, ACCESS_ANY_TOPIC, ALL_TOPICS);
+        return may(r, ACTION_USE_UNNAMED_GROUP, ACCESS_ANY_TOPIC, ALL_TOPICS);
 
     /* A consumer is refused here first. Lists only leave the group out. */
-    const enum status st = may(r, ACTION_MANAGE_TOPIC, ACCESS_NO_TOPIC, ALL_TOPICS);
+    const enum status st = may(r, ACTION_MANAGE_UNNAMED_GROUP, ACCESS_NO_TOPIC, ALL_TOPICS);
     if (st == ST_DENIED && r->api && r->api->handle == find_coordinator_handle)
         log_line_limited(LOG_INFO, "kafka", "a group's id does not begin with the name of its user and a dot",
                          LSTR("group", group), LTEXT("user", r->user->name),
@@ -92,7 +92,7 @@ enum status right_of_user(struct kafka *k, const struct access_user *user, enum 
     return !code ? ST_OK : code == rights[right].denied ? ST_DENIED : ST_UNAVAILABLE;
 }
 
-/* The second half of group_may: the reason is a missing right on topics. */
+/* The second half of group_may: an Iggy permission on topics can replace the group's ACL. */
 static void group_explain(const struct request *r, const struct question *q, struct explanation *e) {
     const bool needs_manager = group_needs_manager(r, q->action, q->name);
     const struct question instead = {.action = needs_manager ? ACTION_MANAGE_TOPIC : ACTION_POLL,
@@ -105,11 +105,8 @@ static void group_explain(const struct request *r, const struct question *q, str
                             ? "With IGGY_KAFKA_GROUP_OWNERS=prefix the group is not this user's: begin "
                               "its id with the user's name and a dot. "
                             : "";
-    const char *rule = !request_has_acls(r) ? ""
-                       : needs_manager      ? "Without an ACL for the group, it needs All on all topics. "
-                                            : "Without an ACL for the group, it needs Read on some topic. ";
 
-    const int used = snprintf(e->reason, sizeof e->reason, "%s%s", owner, rule);
+    const int used = snprintf(e->reason, sizeof e->reason, "%s", owner);
     assert(used >= 0 && (size_t)used < sizeof e->reason);
     utf8_copy(str_of(topics.reason), e->reason + used, sizeof e->reason - (size_t)used);
 }

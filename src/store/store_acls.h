@@ -22,4 +22,11 @@ MUST_USE enum status store_each_acl(struct store *s, acl_fn *fn, void *arg);
 /* Each call is one transaction, on stable storage at the return. Existing or missing rows are no error. */
 MUST_USE enum status store_acls_add(struct store *s, const struct acl *acls, size_t count);
 MUST_USE enum status store_acls_remove(struct store *s, const struct acl *acls, size_t count);
+
+/* For a start: store_acls_add, and in the same transaction store_value_set(key, ""). May use all of the reserve. */
+MUST_USE enum status store_acls_add_marked(struct store *s, const struct acl *acls, size_t count,
+                                           const char *key);
+
+/* Reads the catalog without opening the store, also beside a running broker. False also if it is unreadable. */
+bool store_dir_has_acls(const char *data_dir);
 #endif

@@ -11,6 +11,9 @@
 #define ACL_TEXT_BYTES_MAX 255   /* of a name, a principal or a host */
 #define ACL_CLUSTER_NAME   "kafka-cluster"
 
+/* A literal ACL for this group lets its principal's topic ACLs count for all groups that no ACL names. */
+#define ACL_UNNAMED_GROUPS "__unnamed_groups"
+
 /* Kafka's values. ACLs for transactions, tokens and users are stored and listed, but no request needs one. */
 enum { ACL_ANY_RESOURCE = 1, ACL_TOPIC, ACL_GROUP, ACL_CLUSTER, ACL_RESOURCES = 8 };
 enum { ACL_ANY_PATTERN = 1, ACL_MATCH, ACL_LITERAL, ACL_PREFIXED };

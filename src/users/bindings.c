@@ -347,6 +347,13 @@ struct acl_match bindings_find_denial(const struct bindings *set, const struct a
     return match_pattern(set, client, resource, NAME_LITERAL, name, operations);
 }
 
+struct acl_match bindings_match_literal(const struct bindings *set, const struct acl_client *client,
+                                        int8_t resource, struct str name) {
+    struct acl_match match = {0};
+    match_kind(&match, set, client, resource, NAME_LITERAL, name);
+    return match;
+}
+
 bool bindings_allow_some_topic(const struct bindings *set, const struct acl_client *client,
                                int8_t operation) {
     assert(operation == ACL_READ || operation == ACL_WRITE);

@@ -69,6 +69,10 @@ struct acl_match bindings_match(const struct bindings *set, const struct acl_cli
 struct acl_match bindings_find_denial(const struct bindings *set, const struct acl_client *client,
                                       int8_t resource, struct str name, uint32_t operations);
 
+/* As bindings_match, without the ACLs for prefixes and for "*". */
+struct acl_match bindings_match_literal(const struct bindings *set, const struct acl_client *client,
+                                        int8_t resource, struct str name);
+
 /* Whether an ACL allows ACL_READ or ACL_WRITE on some name of a topic for which no ACL denies it. */
 bool bindings_allow_some_topic(const struct bindings *set, const struct acl_client *client, int8_t operation);
 #endif

@@ -104,6 +104,8 @@ static uint32_t user_replace(struct users *u, struct user *old, const struct sto
     users_put(u, user);
     pthread_rwlock_unlock(&u->lock);
     user_free(old);
+    if (user->row.id == USERS_ROOT_ID)
+        well_known_follow(u, user);
     return 0;
 }
 

@@ -12,6 +12,7 @@ static const struct action_rule {
     uint32_t needs;      /* ACLs must allow all of these operations, and deny none */
     uint32_t or_cluster; /* an operation on the cluster that allows the action on every topic */
     uint32_t reveals;    /* further operations whose denial refuses */
+    uint32_t opening;    /* ACLs that allow count only with this operation on ACL_UNNAMED_GROUPS */
 } rules[ACTIONS] = {
     /* clang-format off */
     [ACTION_POLL]                 = {ACTION_POLL,           ACL_TOPIC,   .needs = OPERATION(READ)},
@@ -40,6 +41,10 @@ static const struct action_rule {
     [ACTION_READ_GROUP_SETTINGS]  = {ACTION_NONE,           ACL_GROUP,   .needs = OPERATION(DESCRIBE_CONFIGS)},
     [ACTION_DELETE_GROUP]         = {ACTION_NONE,           ACL_GROUP,   .needs = OPERATION(DELETE)},
     [ACTION_CONFIGURE_GROUP]      = {ACTION_NONE,           ACL_GROUP,   .needs = OPERATION(ALTER_CONFIGS)},
+    [ACTION_USE_UNNAMED_GROUP]    = {ACTION_POLL,           ACL_TOPIC,   .needs = OPERATION(READ),
+                                     .opening = OPERATION(READ)},
+    [ACTION_MANAGE_UNNAMED_GROUP] = {ACTION_MANAGE_TOPIC,   ACL_TOPIC,   .needs = EVERY_TOPIC_OPERATION,
+                                     .opening = OPERATION(DELETE)},
 
     [ACTION_LIST_ALL_GROUPS]      = {ACTION_NONE,           ACL_CLUSTER, .needs = OPERATION(DESCRIBE)},
     [ACTION_CREATE_ANY_TOPIC]     = {ACTION_CREATE_TOPIC,   ACL_CLUSTER, .needs = OPERATION(CREATE)},
@@ -77,19 +82,30 @@ static struct acl_match match_of(const struct decision_facts *f, int8_t resource
                                      : (struct acl_match){0};
 }
 
+static bool grants_count(const struct decision_facts *f, const struct action_rule *rule) {
+    if (!rule->opening)
+        return true;
+
+    const struct acl_match match =
+        bindings_match_literal(f->bindings, &f->client, ACL_GROUP, STR(ACL_UNNAMED_GROUPS));
+    return match.allowed & ~match.denied & rule->opening;
+}
+
 /* An Iggy permission for a deleted or denied topic does not count. */
 static bool allows_some_topic(const struct decision_facts *f, const struct question *q) {
-    assert(q->action == ACTION_POLL || q->action == ACTION_SEND);
+    const struct action_rule *rule = &rules[q->action];
+    assert(rule->in_iggy == ACTION_POLL || rule->in_iggy == ACTION_SEND);
     char room[ACL_TEXT_BYTES_MAX];
     uint32_t at = 0, topic_id = 0;
 
-    while (permissions_next_topic(f->permissions, q->action, q->stream_id, &at, &topic_id)) {
+    while (permissions_next_topic(f->permissions, rule->in_iggy, q->stream_id, &at, &topic_id)) {
         struct str name = f->topic_name(f->topics, q->stream_id, topic_id, room);
-        if (name.len >= 0 && !(match_of(f, ACL_TOPIC, name).denied & rules[q->action].needs))
+        if (name.len >= 0 && !(match_of(f, ACL_TOPIC, name).denied & rule->needs))
             return true;
     }
-    return bindings_allow_some_topic(f->bindings, &f->client,
-                                     q->action == ACTION_POLL ? ACL_READ : ACL_WRITE);
+    return grants_count(f, rule) &&
+           bindings_allow_some_topic(f->bindings, &f->client,
+                                     rule->in_iggy == ACTION_POLL ? ACL_READ : ACL_WRITE);
 }
 
 enum verdict decision_of(const struct decision_facts *facts, const struct question *q) {
@@ -99,7 +115,7 @@ enum verdict decision_of(const struct decision_facts *facts, const struct questi
 
     if (match.denied & (rule->needs | rule->reveals))
         return VERDICT_DENIED;
-    if (rule->resource && !(rule->needs & ~match.allowed))
+    if (rule->resource && !(rule->needs & ~match.allowed) && grants_count(facts, rule))
         return VERDICT_ALLOWED;
     if (rule->resource == ACL_GROUP)
         return match.is_named ? VERDICT_DENIED : VERDICT_NO_RULE;

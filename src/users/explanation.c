@@ -88,7 +88,7 @@ static void explain_by_acls(const struct bindings *set, const struct acl_client 
     else if (needs.resource == ACL_GROUP && match.naming)
         explanation_quote(e,
                           "No ACL allows it. Add one with " ACLS_ADD
-                          ". The group is not open to all consumers, because this ACL names it",
+                          ". Iggy's permissions do not open the group, because this ACL names it",
                           match.naming);
     else if (permission)
         snprintf(e->reason, sizeof e->reason,

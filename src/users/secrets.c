@@ -170,6 +170,43 @@ enum status password_secrets_check(const struct password_secrets *s, struct str 
     return st;
 }
 
+enum status password_secrets_drop_keys(struct password_secrets *s, struct str password) {
+    enum status result = ST_NOT_FOUND;
+    for (int i = 0; i < SCRAM_MECHANISMS; i++) {
+        int32_t iterations;
+        const enum status st = scram_check(s->scram, i, password, &iterations);
+        if (st == ST_NO_MEMORY)
+            return st;
+
+        if (!st) {
+            scram_put(s->scram, i, NULL);
+            result = ST_OK;
+        }
+    }
+    return result;
+}
+
+static bool has_keys(const struct password_secrets *s) {
+    return scram_has(s->scram, SCRAM_SHA_256) || scram_has(s->scram, SCRAM_SHA_512);
+}
+
+enum status password_secrets_drop(struct password_secrets *s, struct str password) {
+    /* Keys that were made together with the hash answer for it, and take less time. */
+    const bool keys_decide = has_keys(s) && !password_secrets_are_mixed(s);
+    const enum status of_keys = password_secrets_drop_keys(s, password);
+    if (of_keys == ST_NO_MEMORY || !password_secrets_have_hash(s))
+        return of_keys;
+
+    const enum status of_hash = keys_decide ? of_keys : password_check(s->hash, password);
+    if (!of_hash)
+        memcpy(s->hash, password_of_nobody, sizeof s->hash);
+    return of_hash == ST_LOGIN_REFUSED ? of_keys : of_hash;
+}
+
+bool password_secrets_are_empty(const struct password_secrets *s) {
+    return !password_secrets_have_hash(s) && !has_keys(s);
+}
+
 void secret_make_up(char *out, size_t len) {
     static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
     const unsigned count = sizeof letters - 1, fair = 256 / count * count;

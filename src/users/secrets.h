@@ -42,6 +42,15 @@ MUST_USE enum status password_secrets_make(struct str password, struct password_
  */
 MUST_USE enum status password_secrets_check(const struct password_secrets *s, struct str password);
 
+/* Removes the SCRAM keys that the password fits. ST_NOT_FOUND: it fits none; ST_NO_MEMORY. */
+MUST_USE enum status password_secrets_drop_keys(struct password_secrets *s, struct str password);
+
+/* The same for the keys and the hash. */
+MUST_USE enum status password_secrets_drop(struct password_secrets *s, struct str password);
+
+/* Whether there is neither a hash nor a key. */
+bool password_secrets_are_empty(const struct password_secrets *s);
+
 /* False: the user has only SCRAM keys, or no password. */
 bool password_secrets_have_hash(const struct password_secrets *s);
 

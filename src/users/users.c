@@ -256,12 +256,12 @@ static enum status create_root(struct users *u, struct str name, struct str pass
 /* The salts of users who do not exist must survive a restart, as those of real users do. */
 static enum status load_salt_secret(struct users *u) {
     char *kept = NULL;
-    enum status st = store_value_get(u->store, "scram.salt_secret", &kept);
+    enum status st = store_value_get(u->store, SALT_SECRET_KEY, &kept);
     if (!st && kept) {
         snprintf(u->salt_secret, sizeof u->salt_secret, "%s", kept);
     } else if (!st) {
         secret_make_up(u->salt_secret, sizeof u->salt_secret - 1);
-        st = store_value_set(u->store, "scram.salt_secret", u->salt_secret);
+        st = store_value_set(u->store, SALT_SECRET_KEY, u->salt_secret);
     }
     mem_free(kept);
     return st;
@@ -294,6 +294,8 @@ enum status users_open(struct store *store, const char *root_name, const char *r
         st = store_each_token(store, load_token, u);
     if (!st)
         st = users_load_acls(u);
+    if (!st)
+        st = unnamed_groups_convert(u);
     if (!st)
         st = former_names_load(u);
     if (!st)

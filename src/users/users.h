@@ -17,6 +17,8 @@
 
 struct users;
 
+#define WELL_KNOWN_PASSWORD "iggy" /* of ./run and compose.yaml */
+
 #define USERS_ROOT_ID        0
 #define USERS_PASSWORD_BYTES 33 /* of a generated one, terminated */
 #define USERS_TOKEN_BYTES    69 /* raw token, terminated */
@@ -45,6 +47,20 @@ bool users_row_is_valid(const struct store_user *row);
 
 /* Checks the root user's password without a login. Blocks. ST_LOGIN_REFUSED; ST_NO_MEMORY. */
 MUST_USE enum status users_root_password_check(struct users *u, struct str password);
+
+/* ---- the root user with WELL_KNOWN_PASSWORD: the first two calls block, and are only for the start ---- */
+
+/* ST_OK: that password fits root's hash, or its keys of a SCRAM mechanism. ST_NOT_FOUND; ST_NO_MEMORY. */
+MUST_USE enum status users_root_find_well_known(struct users *u);
+
+/*
+ * Removes the hash and the keys that this password fits. If root has no others, it gets the password
+ * `replacement`. ST_NOT_FOUND: nothing fits, and nothing has changed; ST_NO_MEMORY; ST_IO.
+ */
+MUST_USE enum status users_root_drop_well_known(struct users *u, struct str replacement);
+
+/* Whether it fits SCRAM keys of root. Valid after one of the calls above, also after later changes. */
+bool users_root_has_known_keys(const struct users *u);
 
 /* ---- logins ---- */
 
@@ -108,6 +124,8 @@ enum user_action {
     ACTION_READ_GROUP_SETTINGS,
     ACTION_DELETE_GROUP,
     ACTION_CONFIGURE_GROUP,
+    ACTION_USE_UNNAMED_GROUP,    /* the right on topics that replaces an ACL of a group; as ACTION_POLL */
+    ACTION_MANAGE_UNNAMED_GROUP, /* the same, as ACTION_MANAGE_TOPIC */
     ACTION_LIST_ALL_GROUPS,
     ACTION_CREATE_ANY_TOPIC,
     ACTION_WRITE_IDEMPOTENT,

@@ -13,6 +13,7 @@
 #include "users/users.h"
 
 #define SALT_SECRET_BYTES 33
+#define SALT_SECRET_KEY   "scram.salt_secret" /* in the store */
 
 /* A change replaces the whole struct. Only the fields from login_mac on change in place. */
 struct user {
@@ -37,6 +38,7 @@ struct users {
     int64_t (*now_us)(void);                      /* wall clock; tests replace it */
     uint8_t login_key[LOGIN_KEY_BYTES];           /* for login_mac; random */
     bool root_is_new;                             /* users_open has created the root user */
+    _Atomic bool root_has_known_keys;             /* see users_root_has_known_keys */
     char salt_secret[SALT_SECRET_BYTES]; /* the salts of users who do not exist follow from this text */
 };
 
@@ -72,6 +74,12 @@ void tokens_take(struct users *u, const struct store_token *token);
 
 /* For users_open. ST_CORRUPT: an ACL is not valid; others as the store's. */
 MUST_USE enum status users_load_acls(struct users *u);
+
+/* For users_open: see unnamed_groups.c. Statuses as the store's. */
+MUST_USE enum status unnamed_groups_convert(struct users *u);
+
+/* Updates root_has_known_keys after a change of root. With `changes` held. Blocks. */
+void well_known_follow(struct users *u, const struct user *root);
 
 /* former_names.c. Statuses as the store's. add: with `changes` held, before the user loses the name. */
 MUST_USE enum status former_names_load(struct users *u);

@@ -121,10 +121,8 @@ def test_the_tools_manage_denials_prefixes_and_hosts(tool):
     assert "DENY" not in tool(ACLS, *matching)
 
 
-def binding(user, operation, topic="orders"):
-    return admin.AclBinding(
-        admin.ResourceType.TOPIC, topic, admin.ResourcePatternType.LITERAL, f"User:{user}", "*", operation, admin.AclPermissionType.ALLOW
-    )
+def binding(user, operation, name="orders", kind=admin.ResourceType.TOPIC):
+    return admin.AclBinding(kind, name, admin.ResourcePatternType.LITERAL, f"User:{user}", "*", operation, admin.AclPermissionType.ALLOW)
 
 
 def every_acl_of(user):
@@ -155,6 +153,7 @@ def test_librdkafka_manages_users_and_acls(server, root):
     assert {"carol", ROOT_USER} <= set(root.describe_user_scram_credentials().result(SECONDS))
 
     wanted = [binding("carol", operation) for operation in (admin.AclOperation.READ, admin.AclOperation.WRITE)]
+    wanted.append(binding("carol", admin.AclOperation.READ, "readers", admin.ResourceType.GROUP))
     for future in root.create_acls(wanted).values():
         future.result(SECONDS)
     assert sorted(root.describe_acls(every_acl_of("carol")).result(SECONDS)) == sorted(wanted)

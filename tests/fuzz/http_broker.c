@@ -255,7 +255,7 @@ static void add_users(void) {
     } grants[] = {{ACL_TOPIC, ACL_LITERAL, ACL_READ, "orders", "User:ann"},
                   {ACL_TOPIC, ACL_LITERAL, ACL_DESCRIBE, "profiles", "User:ann"},
                   {ACL_GROUP, ACL_PREFIXED, ACL_DESCRIBE, "b", "User:ann"},
-                  {ACL_GROUP, ACL_LITERAL, ACL_READ, HIDDEN, "User:eve"}, /* else all consumers see it */
+                  {ACL_GROUP, ACL_LITERAL, ACL_READ, HIDDEN, "User:eve"},
                   {ACL_CLUSTER, ACL_LITERAL, ACL_DESCRIBE_CONFIGS, ACL_CLUSTER_NAME, "User:ann"}};
     for (size_t i = 0; i < COUNT_OF(grants); i++) {
         const struct acl acl = {.resource = grants[i].resource,

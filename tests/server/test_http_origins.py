@@ -1,6 +1,8 @@
 """HTTP requests whose peer is not their origin: those of a proxy, and those of a web page in a browser."""
 
+import base64
 import itertools
+import socket
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -73,16 +75,34 @@ def test_a_wrong_password_through_a_proxy_blocks_only_forwarded_logins(server, p
         typo.result()
 
 
-def test_under_a_host_name_the_well_known_password_opens_the_metrics_but_not_the_console(deploy):
+def test_under_a_domain_name_or_behind_a_proxy_the_well_known_password_opens_nothing(deploy):
     address = deploy("embedded", ROOT_PASSWORD="iggy", HTTP_ADDR="127.0.0.1:0", HTTP_LOGIN="always").http_address
-    named = {"Host": "kafka.example"}
-    scrape = named | {"X-Prometheus-Scrape-Timeout-Seconds": "10"}
+    container = {"Host": "kafka:9096"}
     wait_until(lambda: page(address, "/metrics", "iggy:iggy")[0] == 200)
+    assert page(address, "/metrics", "iggy:iggy", **container)[0] == 200
 
-    for headers in (named, FORWARDED, scrape | {"Accept-Encoding": "gzip"}, scrape | {"Accept-Encoding": "zstd,gzip"}):
-        assert page(address, "/metrics", "iggy:iggy", **headers)[0] == 200
+    for headers in ({"Host": "kafka.example"}, {"Host": "example."}, FORWARDED, FORWARDED | container):
         assert page(address, "/metrics", **headers)[0] == 401
-        status, text = page(address, "/api/v1/topics", "iggy:iggy", **headers)
-        assert (status, "well known" in text) == (403, True)
+        for path in ("/metrics", "/api/v1/topics"):
+            status, text = page(address, path, "iggy:iggy", **headers)
+            assert (status, "well known" in text) == (403, True)
 
-    assert page(address, "/metrics", "iggy:wrong", **named)[0] == 401
+    assert page(address, "/metrics", "iggy:wrong", **container)[0] == 401
+
+
+def test_a_request_with_a_sign_of_a_proxy_is_not_local(deploy):
+    address = deploy("embedded", iggy=True, HTTP_ADDR="127.0.0.1:0").http_address
+    ip, port = address.split(":")
+
+    def status(path, version, line):
+        with socket.create_connection((ip, int(port)), 60) as proxy:
+            proxy.sendall(f"GET {path} HTTP/{version}\r\nHost: {address}\r\nConnection: close\r\n{line}\r\n\r\n".encode())
+            return int(proxy.makefile().readline().split()[1])
+
+    login = "Authorization: Basic " + base64.b64encode(f"{ROOT_USER}:{ROOT_PASSWORD}".encode()).decode()
+    for path in ("/metrics", "/api/v1/topics"):
+        assert [status(path, version, "Accept: */*") for version in ("1.1", "1.0")] == [200, 401]
+        assert status(path, "1.0", login) == 200
+        for header in ("x-forwarded-port", "X-Real-IP", "True-Client-IP", "X-Envoy-Internal", "CF-Connecting-IP"):
+            assert status(path, "1.1", f"{header}: 1") == 401
+    assert status("/ready", "1.0", "Accept: */*") == 200

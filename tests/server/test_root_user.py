@@ -78,8 +78,8 @@ def log_of_start(folder, **settings):
 def test_each_start_with_the_well_known_password_and_a_public_listener_warns(tmp_path):
     assert WELL_KNOWN in log_of_start(tmp_path, ROOT_PASSWORD="iggy", HTTP_ADDR="0.0.0.0:0")
     assert WELL_KNOWN in log_of_start(tmp_path, HTTP_ADDR="0.0.0.0:0")
-    assert WELL_KNOWN in log_of_start(tmp_path, ROOT_PASSWORD="too-late", IGGY_LISTEN_ADDR="0.0.0.0:0")
     assert WELL_KNOWN not in log_of_start(tmp_path, ROOT_PASSWORD="iggy")
+    assert WELL_KNOWN not in log_of_start(tmp_path, ROOT_PASSWORD="in-its-place", IGGY_LISTEN_ADDR="0.0.0.0:0")
 
 
 def test_an_ignored_setting_is_named(tmp_path):

@@ -44,6 +44,7 @@ static enum status kafka_listener_bind(struct kafka *k, const struct kafka_liste
     l->advertised_host = host ? str_of(host) : STR_NULL;
     l->has_tls = from->tls != NULL;
     l->has_logins = from->has_logins;
+    l->is_public = !address_is_loopback(from->bind_address);
     l->principals = from->principals;
     l->only_reads_and_writes = from->only_reads_and_writes;
     assert(!l->only_reads_and_writes || (!l->has_logins && !l->principals));

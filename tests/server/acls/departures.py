@@ -1,22 +1,10 @@
 """Where the server answers otherwise than Apache Kafka, on purpose. docs/reference/ACCESS.md lists each case."""
 
 import ipaddress
-import re
 from typing import NamedTuple
 
 from tests.server.acls import bindings as acl
-from tests.server.acls.bindings import ALL, ALLOW, CLIENTS, CLUSTER, DENY, GROUP, TOPIC
-
-USE_GROUP = {acl.READ, acl.DESCRIBE, acl.DESCRIBE_CONFIGS}
-MANAGE_GROUP = {acl.DELETE, acl.ALTER_CONFIGS}
-MANAGE_TOPIC = {acl.READ, acl.WRITE, acl.CREATE, acl.DELETE, acl.ALTER, acl.ALTER_CONFIGS}
-GROUP_APIS = {
-    acl.READ: "OffsetCommit JoinGroup SyncGroup Heartbeat LeaveGroup ConsumerGroupHeartbeat",
-    acl.DESCRIBE: "FindCoordinator ListGroups DescribeGroups ConsumerGroupDescribe OffsetFetch",
-    acl.DELETE: "DeleteGroups OffsetDelete",
-    acl.DESCRIBE_CONFIGS: "DescribeConfigs",
-    acl.ALTER_CONFIGS: "AlterConfigs IncrementalAlterConfigs",
-}
+from tests.server.acls.bindings import ALL, ALLOW, CLIENTS, CLUSTER, DENY, TOPIC
 
 
 class Difference(NamedTuple):
@@ -53,35 +41,6 @@ def is_wildcard(binding):
 
 def names(binding, resource):
     return resource.startswith(binding.name) if binding.pattern == acl.PREFIXED else resource == binding.name
-
-
-def split_operations(outcome):
-    """An outcome without its authorized operations, and those as a set."""
-    found = re.search(r" ops=(\d+)", outcome)
-    if not found:
-        return outcome, set()
-    return outcome.replace(found[0], ""), {op for op in range(32) if int(found[1]) >> op & 1}
-
-
-def unnamed_group(d):
-    """For a group that no literal or prefixed binding names, rights on topics allow what is not denied."""
-    kind, api = d.question.split()[:2]
-    is_named = any(one.type == GROUP and names(one, d.resource) for one in d.bindings)
-    if kind != "group" or is_named or not d.ours:
-        return False
-
-    on_all_topics, on_no_topic = (d.operations(perm, TOPIC, "") for perm in (ALLOW, DENY))
-    gained = set()
-    if acl.READ in d.operations(ALLOW, TOPIC) - on_no_topic:
-        gained |= USE_GROUP
-    if MANAGE_TOPIC <= on_all_topics - on_no_topic:
-        gained |= MANAGE_GROUP
-    gained -= d.operations(DENY, GROUP, d.resource)
-
-    if d.kafka is None or d.kafka.split()[0] in ("30", "a=30"):
-        return any(api in GROUP_APIS[op].split() for op in gained)
-    rest, operations = split_operations(d.kafka)
-    return split_operations(d.ours) == (rest, operations | gained)
 
 
 def topic_denial_wins(d):
@@ -124,7 +83,7 @@ def invalid_code(d):
     return d.kafka in ("closed", "-1; -1") and d.ours == expected[d.question]
 
 
-RULES = [unnamed_group, topic_denial_wins, no_cluster_action]
+RULES = [topic_denial_wins, no_cluster_action]
 RULES += [own_bindings, own_credentials, open_quotas, invalid_code]
 
 

@@ -17,7 +17,6 @@ from tests.support.permissions import Root
 
 # How many answers each rule of departures.py explains in the random sets.
 COUNTS = {
-    "unnamed_group": 2549,
     "open_quotas": 342,
     "own_credentials": 254,
     "no_cluster_action": 240,
