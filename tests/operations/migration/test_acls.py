@@ -194,7 +194,7 @@ def test_the_import_does_not_lock_itself_out(whole):
 def test_rules_that_differ_on_the_target_are_named(whole):
     whole.source.set_acls("allow ANONYMOUS read topic orders", "allow app read group shop")
     output = whole.run("--acls")
-    assert "which have no ACL: pay.eu\n" in output and "that no ACL names: billing\n" in output
+    assert "which have no ACL: pay.eu\n" in output
     assert "no effect there: Allow Read for User:ANONYMOUS on topic orders\n" in output
 
 

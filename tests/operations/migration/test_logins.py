@@ -353,7 +353,6 @@ def try_without(move, side, right):
 
 EACH_RIGHT = [(side, right) for side, rights in LEAST.items() for right in rights]
 
-# Our server lets a user who reads topics use the groups that no ACL names.
 TOPIC_RIGHTS = [
     pytest.param(side, right, marks=[] if right == "TOPIC READ" else [pytest.mark.release])
     for side, right in EACH_RIGHT

@@ -14,11 +14,10 @@ static bool matches(const struct acl *acl, struct str name) {
                                         : acl_is_wildcard(acl) || str_equal(name, acl->name);
 }
 
-bool acl_set_covers(struct acl_set acls, int8_t resource, const char *name, bool counts_wildcard) {
+bool acl_set_covers(struct acl_set acls, int8_t resource, const char *name) {
     const struct str text = str_of(name);
     for (int32_t i = 0; i < acls.count; i++)
-        if (acls.items[i].resource == resource && matches(&acls.items[i], text) &&
-            (counts_wildcard || !acl_is_wildcard(&acls.items[i])))
+        if (acls.items[i].resource == resource && matches(&acls.items[i], text))
             return true;
     return false;
 }
@@ -38,23 +37,13 @@ static bool is_selected(const struct acl_facts *facts, const struct acl *acl) {
 
 /* A prefix or a wildcard also allows names outside the selection, so their denials must go with it. */
 static bool limits_one_of(struct acl_set wide, const struct acl *acl) {
-    return acl->permission != ACL_ALLOW && acl_set_covers(wide, acl->resource, acl->name.ptr, true);
-}
-
-/* iggy-gateway-kafka opens a group that no ACL names to each reader of a topic, also an unselected group. */
-static bool needs_all_groups(const struct acl_facts *facts) {
-    for (const struct acl *acl = facts->source.items; acl < facts->source.items + facts->source.count; acl++)
-        if (acl->resource == ACL_TOPIC && acl->permission == ACL_ALLOW && is_selected(facts, acl))
-            return !facts->target_is_kafka;
-    return false;
+    return acl->permission != ACL_ALLOW && acl_set_covers(wide, acl->resource, acl->name.ptr);
 }
 
 static enum acl_stage stage_of(const struct acl *acl) {
     if (acl->permission != ACL_ALLOW)
         return STAGE_DENIALS;
-    return acl->resource == ACL_GROUP   ? STAGE_GROUPS
-           : acl->resource == ACL_TOPIC ? STAGE_TOPICS
-                                        : STAGE_OTHERS;
+    return acl->resource == ACL_GROUP || acl->resource == ACL_TOPIC ? STAGE_NAMES : STAGE_OTHERS;
 }
 
 static struct acl_set with_room(struct arena *a, int32_t count) {
@@ -80,12 +69,10 @@ struct acl_plan acl_plan_of(struct arena *a, const struct acl_facts *facts) {
             is_selected(facts, acl))
             add(&wide, acl);
 
-    const bool takes_all_groups = needs_all_groups(facts);
     for (const struct acl *acl = source.items; acl < source.items + source.count; acl++) {
         const bool is_served =
             facts->target_is_kafka || (acl->resource >= ACL_TOPIC && acl->resource <= ACL_CLUSTER);
-        if (!is_selected(facts, acl) && !limits_one_of(wide, acl) &&
-            !(takes_all_groups && acl->resource == ACL_GROUP))
+        if (!is_selected(facts, acl) && !limits_one_of(wide, acl))
             add(&plan.unselected, acl);
         else
             add(!is_served && acl_filter_problem(acl) ? &plan.needless : &plan.wanted, acl);

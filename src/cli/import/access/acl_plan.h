@@ -8,8 +8,7 @@
 /* A stage begins when the target has stored all of the earlier ones, so no Allow comes before its limits. */
 enum acl_stage {
     STAGE_DENIALS,
-    STAGE_GROUPS, /* until an ACL names a group, iggy-gateway-kafka opens it to each reader of a topic */
-    STAGE_TOPICS,
+    STAGE_NAMES,  /* of topics and groups */
     STAGE_OTHERS, /* with allow.everyone.if.no.acl.found, the cluster's first ACL locks out other users */
     ACL_STAGES
 };
@@ -41,7 +40,7 @@ const char *acl_plan_obstacle(const struct acl_facts *facts, const struct acl *a
 bool acl_is_unenforced(const struct acl *acl);
 
 /* Whether an ACL of any principal is for this topic or group. */
-bool acl_set_covers(struct acl_set acls, int8_t resource, const char *name, bool counts_wildcard);
+bool acl_set_covers(struct acl_set acls, int8_t resource, const char *name);
 
 /* "Allow Read for User:a on topic b" */
 const char *acl_in_words(struct arena *a, const struct acl *acl);

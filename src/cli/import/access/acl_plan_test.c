@@ -20,7 +20,7 @@ static const char *names_of(struct arena *a, struct acl_set acls) {
     return text;
 }
 
-TEST(denials_come_first_then_groups_then_topics_then_the_cluster) {
+TEST(denials_come_first_then_topics_and_groups_then_the_cluster) {
     struct arena a = unlimited_arena();
     const struct acl_facts facts =
         facts_of(&a, ".*",
@@ -28,7 +28,7 @@ TEST(denials_come_first_then_groups_then_topics_then_the_cluster) {
                        RULE(DENY, READ, "User:a", TOPIC, "d"), RULE(ALLOW, CREATE, "User:a", CLUSTER, "c")));
     const struct acl_plan plan = acl_plan_of(&a, &facts);
 
-    const char *const expected[ACL_STAGES] = {"d ", "g ", "t ", "c "};
+    const char *const expected[ACL_STAGES] = {"d ", "t g ", "c "};
     for (int stage = 0; stage < ACL_STAGES; stage++)
         CHECK_TEXT(names_of(&a, plan.missing[stage]), expected[stage]);
     arena_release(&a);
@@ -49,18 +49,14 @@ TEST(a_selection_takes_the_denials_that_limit_its_prefixes) {
     arena_release(&a);
 }
 
-TEST(an_allowed_topic_takes_the_acls_of_all_groups_except_to_kafka) {
+TEST(the_acls_of_an_excluded_group_stay_behind) {
     struct arena a = unlimited_arena();
     struct acl_facts facts = facts_of(
         &a, "t",
         RULES(&a, RULE(ALLOW, READ, "User:a", TOPIC, "t"), RULE(ALLOW, READ, "User:b", GROUP, "billing")));
     facts.groups = scope_of(&a, ".*", "billing");
-    CHECK_TEXT(names_of(&a, acl_plan_of(&a, &facts).wanted), "t billing ");
-
-    facts.target_is_kafka = true;
     CHECK_TEXT(names_of(&a, acl_plan_of(&a, &facts).wanted), "t ");
 
-    facts.target_is_kafka = false;
     facts.topics = scope_of(&a, "other", NULL);
     CHECK_EQ(acl_plan_of(&a, &facts).wanted.count, 0);
     arena_release(&a);
@@ -76,7 +72,7 @@ TEST(acls_are_compared_in_both_directions) {
               RULE(ALLOW, READ, "User:a", TOPIC, "other"), RULE(ALLOW, ALL, "User:mover", TOPIC, "*"));
     const struct acl_plan plan = acl_plan_of(&a, &facts);
 
-    CHECK_TEXT(names_of(&a, plan.missing[STAGE_TOPICS]), "t2 ");
+    CHECK_TEXT(names_of(&a, plan.missing[STAGE_NAMES]), "t2 ");
     CHECK_TEXT(names_of(&a, plan.extra), "t2 ");
     arena_release(&a);
 }

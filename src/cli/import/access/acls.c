@@ -8,7 +8,6 @@
 #include "cli/import/access/acl_plan.h"
 #include "cli/import/access/name_line.h"
 #include "cli/import/access/visibility.h"
-#include "cli/import/groups.h"
 
 #define REFUSALS_MAX 20 /* that get a row of their own */
 #define LIST_SOURCE  "iggy-gateway-kafka acls --list --bootstrap-server SOURCE --command-config FILE"
@@ -89,9 +88,9 @@ static void note_left_out(struct import_run *r, const struct acl_plan *plan) {
 
 static void note_other_rules(struct import_run *r, const struct acl_facts *facts,
                              const struct acl_plan *plan) {
-    struct name_line topics = {0}, groups = {0}, unenforced = {0};
+    struct name_line topics = {0}, unenforced = {0};
     for (int32_t i = 0; i < r->topics_count; i++)
-        if (!acl_set_covers(facts->source, ACL_TOPIC, r->topics[i].name, true))
+        if (!acl_set_covers(facts->source, ACL_TOPIC, r->topics[i].name))
             name_line_add(&topics, r->topics[i].name);
     if (topics.count > 0)
         report_note(
@@ -100,15 +99,6 @@ static void note_other_rules(struct import_run *r, const struct acl_facts *facts
             topics.text);
     if (facts->target_is_kafka)
         return;
-
-    for (int32_t i = 0; i < r->groups_count; i++)
-        if (!acl_set_covers(facts->source, ACL_GROUP, r->groups[i].name, false))
-            name_line_add(&groups, r->groups[i].name);
-    if (groups.count > 0)
-        report_note("--acls: without IGGY_KAFKA_GROUP_OWNERS=prefix, iggy-gateway-kafka lets each reader of "
-                    "a topic use the "
-                    "groups that no ACL names: %s",
-                    groups.text);
 
     for (int32_t i = 0; i < plan->wanted.count; i++)
         if (acl_is_unenforced(&plan->wanted.items[i]))
@@ -205,7 +195,7 @@ static void create_missing(struct import_run *r, const struct acl_facts *facts, 
         later_count -= plan->missing[stage].count;
         if (failed_count > 0) {
             report_note("--acls: %d of %d ACLs are not copied. Until the error is removed, the target can "
-                        "allow more than the source: it may lack denials, and copied groups may be open",
+                        "allow more than the source: it may lack denials",
                         (int)(failed_count + later_count), (int)plan->wanted.count);
             return;
         }
