@@ -18,6 +18,7 @@ block()
   endforeach()
 
   file(CONFIGURE OUTPUT page_files.c @ONLY CONTENT [[
+/* ccache misses changes of embedded files. The word __TIME__ makes it compare the preprocessed text. */
 #include "console/page_files.h"
 @arrays@
 const struct page_file page_files[] = {
