@@ -90,6 +90,20 @@ groups:
         annotations:
           summary: A group is over 10,000 records behind, and does not catch up.
 
+      - alert: IggyKafkaGroupLostRecords
+        expr: iggy_kafka_gateway_group_lost_records > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Records were deleted before a group read them. Check its consumers and the retention, or delete an unused group.
+
+      - alert: IggyKafkaGroupBeyondEnd
+        expr: iggy_kafka_gateway_group_offsets_beyond_end > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A group's committed offset is beyond the end of a partition, so the group can skip records. Reset it.
+
   - name: iggy-kafka-embedded
     rules:
       - alert: IggyKafkaDiskAlmostFull

@@ -264,6 +264,7 @@ struct backend_read_part {
     int64_t bytes;       /* of all records; 0: none yet */
     int64_t saved_bytes; /* by may_compress; they count towards a full response and min_bytes */
     int64_t high_watermark, start_offset; /* -1 with an error */
+    int64_t beyond_count; /* ST_UNAVAILABLE because offset is so far beyond the end (D2-26); otherwise 0 */
 };
 struct backend_read {
     struct backend_call;
@@ -497,7 +498,12 @@ struct backend_topic_usage {
     int32_t replicas_count;
     int64_t partitions_count;
     struct backend_partition_usage *partitions;
-    int64_t size_bytes, records;  /* of all partitions; records: from start to end */
+    /*
+     * The bridge derives a start from Iggy's count, so with gaps the first record is earlier. For each partition,
+     * it is not before this offset. NULL: all starts are exact.
+     */
+    int64_t *least_starts;
+    int64_t size_bytes, records;  /* of all partitions; records: from start to end. See sums_only */
     uint32_t stream_id, topic_id; /* for access_may */
     /* By clients of any kind since the start; only with counts_clients. */
     int64_t appended_records, appended_bytes, read_bytes;
@@ -507,8 +513,11 @@ struct backend_topic_usage {
 struct backend_usage {
     struct backend_call;
     bool all; /* topics; otherwise those with these names */
-    bool
-        sums_only; /* with all: `partitions` may stay NULL, which saves the bridge a request for each topic */
+    /*
+     * With all: `partitions` may stay NULL, which saves the bridge a request for each topic. The sums of a topic
+     * that Iggy may still be loading are -1.
+     */
+    bool sums_only;
     const struct str *names; /* in name order, each once */
     int32_t names_count;
     enum status status;

@@ -8,6 +8,7 @@
 #include "net/refusals.h"
 
 #define TEXT_BYTES_MAX  512
+#define HIDDEN_CAUSE    "To see the cause, you need Describe on the topic or group of this error."
 #define REFUSAL_LEAD_MS 300000 /* a refusal ranks before other errors that are up to this much newer */
 
 struct client_row {
@@ -63,7 +64,7 @@ json_t *refusals_show(struct visit *v) {
                      SHOWN_OBJECT({"at", shown_count(r->wall_ms)}, {"count", shown_count(r->count)},
                                   {"peer", known(str_of(r->peer))}, {"client", known(str_of(r->client))},
                                   {"user", known(str_of(r->user))},
-                                  {"reason", known_if(true, sees ? r->reason : r->error)},
+                                  {"reason", known_if(true, sees ? r->reason : HIDDEN_CAUSE)},
                                   {"error", known_if(true, r->error)}, {"topic", known_if(sees, r->topic)},
                                   {"group", known_if(sees, r->group)},
                                   {"setting", known_if(sees, r->setting)}));
@@ -86,7 +87,8 @@ static json_t *error_show(struct visit *v, const struct client_error *e) {
     return SHOWN_OBJECT({"at", shown_count(e->wall_ms)}, {"api", known_if(true, e->api)},
                         {"error", known_if(true, e->name)}, {"is_refusal", json_boolean(e->is_refusal)},
                         {"topic", known_if(sees, e->topic)}, {"group", known_if(sees, e->group)},
-                        {"cause", known_if(sees, cause)}, {"setting", known_if(sees, e->setting)});
+                        {"cause", known_if(true, sees ? cause : HIDDEN_CAUSE)},
+                        {"setting", known_if(sees, e->setting)});
 }
 
 static struct shown_field load_show(const struct client_view *c, enum client_load kind) {
@@ -128,11 +130,18 @@ static int compare_rows(const void *left, const void *right) {
     return order;
 }
 
-static bool identity_matches(const struct client_identity *identity, const struct query *q) {
+/* A hidden name matches nothing, or a user could guess it. */
+static bool client_matches(struct visit *v, const struct client_view *c) {
+    const struct query *q = &v->query;
     for (int i = 0; i < CLIENT_TEXTS; i++)
-        if (query_matches(q, identity->texts[i]))
+        if (query_matches(q, c->identity.texts[i]))
             return true;
-    return false;
+
+    const struct client_error *e = c->last_error;
+    if (e && e->name && query_matches(q, str_of(e->name)))
+        return true;
+    return e && (query_matches(q, str_of(e->topic)) || query_matches(q, str_of(e->group))) &&
+           sees_subject(v, e->topic, e->group);
 }
 
 json_t *route_clients(struct visit *v) {
@@ -147,20 +156,21 @@ json_t *route_clients(struct visit *v) {
     if (!rows)
         return NULL;
 
-    const bool sees_all = sees_all_clients(v);
-    int64_t count = 0;
-    assert(sees_all || v->user);
-    for (const struct client_view *c = clients; c < clients + all_count; c++)
-        if ((sees_all || is_own(v->user, &c->identity)) && identity_matches(&c->identity, q))
-            rows[count++] = (struct client_row){v, c, rank_of(c, q->sort)};
-    qsort(rows, (size_t)count, sizeof *rows, compare_rows);
-
     /* For sees_subject, because Iggy's permissions name a topic by its number. An outage must not delay the page. */
     struct backend_check check = {0};
     if (v->user && v->iggy)
         kafka_check(v->kafka, &check);
     if (v->user && !check.summary)
         visit_snapshot(v, SURVEY_TOPICS, false);
+
+    const bool sees_all = sees_all_clients(v);
+    int64_t count = 0;
+    assert(sees_all || v->user);
+    for (const struct client_view *c = clients; c < clients + all_count; c++)
+        if ((sees_all || is_own(v->user, &c->identity)) && client_matches(v, c))
+            rows[count++] = (struct client_row){v, c, rank_of(c, q->sort)};
+    qsort(rows, (size_t)count, sizeof *rows, compare_rows);
+
     return SHOWN_OBJECT({"node_id", shown_count(v->kafka->node_id)}, {"sees_all", json_boolean(sees_all)},
                         {"clients", shown_list(client_show, rows, count, q->skip, q->limit)});
 }

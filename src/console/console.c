@@ -151,6 +151,11 @@ static json_t *visit_run(struct visit *v, const struct http_request *r, const ch
 
     v->deadline_ms = clock_ms() + VISIT_MS;
     json_t *answer = route->answer(v);
+
+    /* The browser's clock can differ from ours. */
+    if (json_object_get(answer, "taken_at") &&
+        json_object_set_new(answer, "age_ms", json_integer(clock_wall_ms() - visit_taken_wall_ms(v))) != 0)
+        visit_refuse(v, 503, "%s", status_text(ST_NO_MEMORY));
     return answer ? answer : visit_refuse(v, 503, "%s", status_text(ST_NO_MEMORY));
 }
 
@@ -174,6 +179,8 @@ static int write_api(struct console *c, const char *not_ready, const struct http
     if (v.status != 200) {
         json_decref(answer);
         answer = SHOWN_OBJECT({"error", shown_text(str_of(v.reason), QUERY_REASON_BYTES)});
+        if (v.is_pending)
+            json_object_set_new(answer, "is_pending", json_true());
     }
     const bool is_written = json_dumpf(answer, to, SHOWN_FORMAT) == 0;
     json_decref(answer);

@@ -4,7 +4,6 @@
 #include "backend/coordination.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/saturating.h"
 #include "console/groups.h"
 #include "console/subscriptions.h"
 
@@ -19,8 +18,9 @@ struct member_row {
 struct partition_row {
     struct str topic;
     int32_t partition;
-    int64_t committed, end, lag;     /* -1: none */
+    int64_t committed, end;          /* -1: none */
     const struct member_row *member; /* NULL: not assigned */
+    struct lag lag;                  /* with a committed offset */
 };
 
 struct group_page {
@@ -35,7 +35,7 @@ struct group_page {
     struct member_row *members;
     struct partition_row *rows; /* owned */
     int32_t members_count, rows_count, rows_room;
-    int64_t lag; /* of the partitions with a committed offset */
+    struct lag lag; /* of the partitions with a committed offset */
     bool may_lag_more;
     struct rebalance_event events[REBALANCE_EVENTS_MAX];
     int32_t events_count;
@@ -70,7 +70,8 @@ static void member_assign(void *page, struct str topic, int32_t partition) {
         return;
 
     member->partitions_count++;
-    page_add(p, &(struct partition_row){t->name, partition, -1, -1, -1, member});
+    page_add(p, &(struct partition_row){
+                    .topic = t->name, .partition = partition, .committed = -1, .end = -1, .member = member});
 }
 
 static void member_read_topics(struct group_page *p, struct group_member_view *from) {
@@ -160,10 +161,10 @@ static void page_add_offsets(struct group_page *p, const struct backend_committe
         if (!visit_sees(p->visit, t) || part->partition >= t->partitions_count || part->offset < 0)
             continue;
 
-        const int64_t lag = snapshot_lag(p->groups, part);
+        const struct lag lag = snapshot_lag(p->groups, part);
         page_add(p, &(struct partition_row){t->name, part->partition, part->offset,
-                                            t->partitions[part->partition].end, lag, NULL});
-        p->lag = saturating_add(p->lag, (uint64_t)lag);
+                                            t->partitions[part->partition].end, NULL, lag});
+        lag_add(&p->lag, lag);
     }
     if (p->rows_count == 0)
         return;
@@ -177,7 +178,7 @@ static void page_add_offsets(struct group_page *p, const struct backend_committe
             last->member = row->member;
         else
             *last = (struct partition_row){row->topic, row->partition, row->committed,
-                                           row->end,   row->lag,       last->member};
+                                           row->end,   last->member,   row->lag};
     }
     p->rows_count = (int32_t)(last - p->rows) + 1;
 
@@ -268,9 +269,12 @@ static json_t *member_show(const void *rows, int64_t index) {
 
 static json_t *partition_show(const void *rows, int64_t index) {
     const struct partition_row *row = (const struct partition_row *)rows + index;
+    const bool has_lag = row->committed >= 0 && row->lag.beyond_count == 0;
     return SHOWN_OBJECT({"topic", shown_name(row->topic)}, {"partition", shown_count(row->partition)},
                         {"committed", shown_exact(row->committed)}, {"end", shown_exact(row->end)},
-                        {"lag", shown_exact(row->lag)},
+                        {"lag", shown_exact(has_lag ? row->lag.records : -1)},
+                        {"lost", shown_exact(row->lag.lost)},
+                        {"beyond_end", shown_count(row->lag.beyond_count)},
                         {"member", shown_name(row->member ? row->member->id : STR_NULL)},
                         {"client", shown_name(row->member ? row->member->client : STR_NULL)});
 }
@@ -288,9 +292,11 @@ static json_t *page_show(const struct group_page *p) {
         {"type", is_here ? json_string(group_type_text(g->type)) : json_null()},
         {"assignor", shown_name(has_members ? p->assignor : STR_NULL)},
         {"coordinator", shown_count(p->coordinator)},
-        {"lag", shown_exact(is_here && !p->may_lag_more ? p->lag : -1)},
-        {"lag_at_least", shown_exact(is_here ? p->lag : -1)}, {"gateways", visit_gateways(p->visit)},
-        {"rebalances", is_here ? rebalances_show(p) : json_null()},
+        {"lag", shown_exact(is_here && !p->may_lag_more ? p->lag.records : -1)},
+        {"lag_at_least", shown_exact(is_here ? p->lag.records : -1)},
+        {"lost", shown_exact(is_here ? p->lag.lost : -1)},
+        {"beyond_end", shown_count(is_here ? p->lag.beyond_count : -1)}, {"needs", visit_needs(p->visit)},
+        {"gateways", visit_gateways(p->visit)}, {"rebalances", is_here ? rebalances_show(p) : json_null()},
         {"unmatched", has_members ? subscribed_list_show(&p->subscriptions.unmatched) : json_null()},
         {"members", has_members
                         ? shown_list(member_show, p->members, p->members_count, q->members_skip, q->limit)
@@ -314,10 +320,9 @@ json_t *route_group(struct visit *v) {
 
     const struct str name = name_of_group(v, p.groups, v->query.id);
     if (!visit_may(v, RIGHT_DESCRIBE_GROUPS, name))
-        return visit_fail(v, ST_DENIED, "group");
+        return visit_deny(v, "group", "Describe on the group");
 
-    /* No topic can have the name "*", so only a permission for all topics covers it. */
-    const bool sees_all = visit_sees_all_topics(v) && visit_sees_name(v, NULL, STR("*"));
+    const bool sees_all = visit_sees_all_topics(v) && visit_sees_name(v, NULL, ANY_NAME);
     p.subscriptions =
         (struct subscriptions_reader){.visit = v, .topics = &p.topics->usage, .sees_all = sees_all};
 
@@ -335,7 +340,7 @@ json_t *route_group(struct visit *v) {
         p.rows_count = 0;
     if (outcome == GROUP_OK)
         page_add_offsets(&p, offsets);
-    p.may_lag_more |= offsets->status != ST_OK || offsets->parts_count == 0;
+    p.may_lag_more |= offsets->status != ST_OK || offsets->parts_count == 0 || p.lag.beyond_count > 0;
     page_add_ends(&p);
     json_t *answer = page_show(&p);
     mem_free(p.rows);

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "base/saturating.h"
 #include "base/utf8.h"
 
 struct str group_id_of(struct str name, char room[GROUP_ID_BYTES]) {
@@ -15,15 +14,6 @@ struct str group_id_of(struct str name, char room[GROUP_ID_BYTES]) {
     const XXH128_hash_t hash = XXH3_128bits(name.ptr, (size_t)name.len);
     snprintf(room, GROUP_ID_BYTES, "~%016" PRIx64 "%016" PRIx64, hash.high64, hash.low64);
     return str_of(room);
-}
-
-/* ConsumerGroupDescribe hides the members of a group with a hidden topic. Any topic could be one. */
-bool visit_sees_all_topics(struct visit *v) {
-    const struct snapshot *s = visit_snapshot(v, SURVEY_TOPICS, false);
-    for (int32_t i = 0; s && i < s->usage.topics_count; i++)
-        if (!visit_sees(v, &s->usage.topics[i]))
-            return false;
-    return s || !v->user;
 }
 
 /* What group_rows_of has counted. */
@@ -57,11 +47,11 @@ static void row_add_lag(const struct row_tally *tally, const struct snapshot_gro
     const struct backend_committed *offsets = snapshot_offsets(s, row->name);
     for (int32_t i = 0; i < offsets->parts_count; i++)
         if (row_add_topic(tally, g, row, offsets->parts[i].topic))
-            row->lag = saturating_add(row->lag, (uint64_t)snapshot_lag(s, &offsets->parts[i]));
+            lag_add(&row->lag, snapshot_lag(s, &offsets->parts[i]));
 
     /* Assignments are hidden together with the members. */
-    row->may_lag_more =
-        offsets->status || offsets->parts_count == 0 || (row->members_count < 0 && row->topics_count == 0);
+    row->may_lag_more = offsets->status || offsets->parts_count == 0 || row->lag.beyond_count > 0 ||
+                        (row->members_count < 0 && row->topics_count == 0);
     for (const struct snapshot_assigned *one = g->uncommitted; one && row->members_count >= 0;
          one = one->next)
         if (row_add_topic(tally, g, row, one->topic) && !snapshot_is_empty(s, one->topic, one->partition))
@@ -76,6 +66,8 @@ struct group_rows group_rows_of(struct visit *v, const struct snapshot *s, struc
                               .readers = visit_take(v, s->usage.topics_count, sizeof *rows.readers)};
     const struct row_tally tally = {v, s, topic, rows.readers,
                                     visit_take(v, s->usage.topics_count, sizeof(void *))};
+
+    /* ConsumerGroupDescribe hides the members of a group with a hidden topic. Any topic could be one. */
     const bool sees_all = visit_sees_all_topics(v), has_room = rows.all && rows.readers && tally.last_readers;
 
     for (const struct snapshot_group *g = s->groups; g && has_room; g = g->next) {
@@ -96,8 +88,10 @@ struct group_rows group_rows_of(struct visit *v, const struct snapshot *s, struc
 
 static int compare_lag(const void *left, const void *right) {
     const struct group_row *a = left, *b = right;
-    if (a->lag != b->lag)
-        return a->lag < b->lag ? 1 : -1;
+    if (a->lag.records != b->lag.records)
+        return a->lag.records < b->lag.records ? 1 : -1;
+    if (a->lag.lost != b->lag.lost)
+        return a->lag.lost < b->lag.lost ? 1 : -1;
     return a->may_lag_more == b->may_lag_more ? str_compare(a->name, b->name)
                                               : b->may_lag_more - a->may_lag_more;
 }
@@ -122,12 +116,14 @@ void group_rows_sort_by_rebalances(struct group_rows *rows) {
 json_t *group_row_show(const void *rows, int64_t index) {
     const struct group_row *row = (const struct group_row *)rows + index;
     char id[GROUP_ID_BYTES];
-    return SHOWN_OBJECT(
-        {"id", shown_name(group_id_of(row->name, id))}, {"name", shown_name(row->name)},
-        {"state", json_string(row->state)}, {"members", shown_count(row->members_count)},
-        {"coordinator", shown_count(row->coordinator)}, {"topics", shown_count(row->topics_count)},
-        {"lag", shown_exact(row->may_lag_more ? -1 : row->lag)}, {"lag_at_least", shown_exact(row->lag)},
-        {"recent_rebalances", shown_count(row->recent_rebalances)});
+    return SHOWN_OBJECT({"id", shown_name(group_id_of(row->name, id))}, {"name", shown_name(row->name)},
+                        {"state", json_string(row->state)}, {"members", shown_count(row->members_count)},
+                        {"coordinator", shown_count(row->coordinator)},
+                        {"topics", shown_count(row->topics_count)},
+                        {"lag", shown_exact(row->may_lag_more ? -1 : row->lag.records)},
+                        {"lag_at_least", shown_exact(row->lag.records)}, {"lost", shown_exact(row->lag.lost)},
+                        {"beyond_end", shown_count(row->lag.beyond_count)},
+                        {"recent_rebalances", shown_count(row->recent_rebalances)});
 }
 
 json_t *route_groups(struct visit *v) {
@@ -147,6 +143,7 @@ json_t *route_groups(struct visit *v) {
         group_rows_sort_by_lag(&rows);
     if (str_equal(q->sort, STR("rebalances")))
         group_rows_sort_by_rebalances(&rows);
-    return SHOWN_OBJECT({"taken_at", visit_taken_at(v)}, {"gateways", visit_gateways(v)},
+    return SHOWN_OBJECT({"taken_at", visit_taken_at(v)}, {"needs", visit_needs(v)},
+                        {"gateways", visit_gateways(v)},
                         {"groups", shown_list(group_row_show, rows.all, count, q->skip, q->limit)});
 }

@@ -10,8 +10,9 @@ struct group_row {
     struct str name;
     const char *state;
     int64_t members_count; /* -1: hidden */
-    int64_t topics_count, lag, recent_rebalances;
-    bool may_lag_more; /* it has no known offsets, or an assigned partition has records and no commit */
+    int64_t topics_count, recent_rebalances;
+    struct lag lag;
+    bool may_lag_more; /* it has no known offsets, one beyond the end, or records to read without one */
     int32_t coordinator;
 };
 
@@ -26,9 +27,6 @@ struct group_rows {
 struct group_rows group_rows_of(struct visit *v, const struct snapshot *s, struct str topic);
 void group_rows_sort_by_lag(struct group_rows *rows);
 void group_rows_sort_by_rebalances(struct group_rows *rows);
-
-/* Whether the user may describe every topic that exists. */
-bool visit_sees_all_topics(struct visit *v);
 
 /* A shown_row_fn for group_rows.all. */
 json_t *group_row_show(const void *rows, int64_t index);

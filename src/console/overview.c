@@ -59,17 +59,19 @@ static json_t *known(const char *text) {
 static json_t *totals_show(struct visit *v, const struct backend_usage *u, int64_t groups_count,
                            bool sees_sizes) {
     int64_t topics = 0, partitions = 0, records = 0, size_bytes = 0;
+    bool are_known = true;
     for (int32_t i = 0; i < u->topics_count; i++) {
         if (!visit_sees(v, &u->topics[i]))
             continue;
         topics++;
         partitions += u->topics[i].partitions_count;
+        are_known &= u->topics[i].records >= 0;
         records = saturating_add(records, (uint64_t)u->topics[i].records);
         size_bytes = saturating_add(size_bytes, (uint64_t)u->topics[i].size_bytes);
     }
     return SHOWN_OBJECT({"topics", shown_count(topics)}, {"partitions", shown_count(partitions)},
-                        {"records", shown_exact(records)},
-                        {"size_bytes", shown_count(sees_sizes ? size_bytes : -1)},
+                        {"records", shown_exact(are_known ? records : -1)},
+                        {"size_bytes", shown_count(sees_sizes && are_known ? size_bytes : -1)},
                         {"groups", shown_count(groups_count)});
 }
 
@@ -121,7 +123,7 @@ json_t *route_overview(struct visit *v) {
         {"backend", known(k->settings.backend->ops->name)}, {"cluster_id", shown_name(k->cluster_id)},
         {"node_id", shown_count(k->node_id)}, {"user", known(v->user ? v->user->name : NULL)},
         {"now", shown_count(clock_wall_ms())}, {"started_at", shown_count(v->started_wall_ms)},
-        {"taken_at", visit_taken_at(v)},
+        {"taken_at", visit_taken_at(v)}, {"needs", visit_needs(v)},
         {"totals", topics ? totals_show(v, &topics->usage, rows.count, sees_server) : json_null()},
         {"greatest_lag", groups ? lagging_show(&rows) : json_null()}, {"gateways", visit_gateways(v)},
         {"most_rebalances", groups ? rebalancing_show(&rows) : json_null()},

@@ -36,9 +36,9 @@ static int64_t within(int64_t offset, int64_t start, int64_t end) {
 static bool find_readable_topic(struct visit *v, struct backend_topic *out) {
     const enum status st = visit_find_topic(v, v->query.topic, false, out);
     if (st)
-        visit_fail(v, st, "topic");
+        visit_fail_topic(v, st, v->query.topic);
     else if (!visit_may_ask(v, &(struct question){ACTION_POLL, out->stream_id, out->topic_id, out->name}))
-        visit_fail(v, ST_DENIED, "records");
+        visit_deny(v, "records", "Read on the topic");
     return v->status == 200;
 }
 
@@ -87,8 +87,14 @@ json_t *route_records(struct visit *v) {
     enum status st = find_offset(v, OFFSET_EARLIEST, &start);
     if (!st)
         st = find_offset(v, OFFSET_LATEST, &end);
-    if (!st && q->time >= 0)
+    if (!st && q->time >= 0) {
         st = find_offset(v, OFFSET_BY_TIME, &from);
+
+        /* Iggy has just answered, so the search has only run out of time. */
+        v->is_pending = v->iggy && st == ST_TIMED_OUT;
+        if (v->is_pending)
+            return visit_refuse(v, 503, "the search by time has not finished yet");
+    }
     if (st)
         return visit_fail(v, st, "partition");
 

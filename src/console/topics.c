@@ -109,7 +109,8 @@ json_t *route_topics(struct visit *v) {
         qsort(rows, (size_t)count, sizeof *rows, compare_rank);
     if (q->skip < count)
         add_settings(v, rows + q->skip, (int32_t)MIN(count - q->skip, q->limit));
-    return SHOWN_OBJECT({"taken_at", visit_taken_at(v)},
+    return SHOWN_OBJECT({"taken_at", visit_taken_at(v)}, {"needs", visit_needs(v)},
+                        {"gateways", visit_gateways(v)},
                         {"topics", shown_list(topic_show, rows, count, q->skip, q->limit)});
 }
 
@@ -178,7 +179,7 @@ json_t *route_topic(struct visit *v) {
     struct backend_topic found;
     const enum status st = visit_find_topic(v, q->name, false, &found);
     if (st)
-        return visit_fail(v, st, "topic");
+        return visit_fail_topic(v, st, q->name);
 
     const struct backend_usage usage = visit_measure(v, &q->name, 1);
     const struct backend_topic_usage *t = usage_find(&usage, q->name);
@@ -197,6 +198,6 @@ json_t *route_topic(struct visit *v) {
         {"taken_at", visit_taken_at(v)}, {"name", shown_name(t->name)}, {"records", shown_exact(t->records)},
         {"size_bytes", shown_count(row.size_bytes)}, {"may_read", json_boolean(may_read)},
         {"stream", shown_name(place.stream)}, {"iggy_topic", shown_name(place.topic)}, {"settings", settings},
-        {"groups", readers}, {"gateways", visit_gateways(v)},
+        {"groups", readers}, {"needs", visit_needs(v)}, {"gateways", visit_gateways(v)},
         {"partitions", shown_list(partition_show, &row, t->partitions_count, q->skip, q->limit)});
 }

@@ -34,6 +34,18 @@ json_t *visit_fail(struct visit *v, enum status st, const char *subject) {
                         is_outage ? "Iggy does not answer" : status_text(st));
 }
 
+json_t *visit_deny(struct visit *v, const char *subject, const char *permission) {
+    return visit_refuse(v, 403, "this user may not read the %s, which needs %s", subject, permission);
+}
+
+/* Iggy can also refuse the gateway's own user. */
+json_t *visit_fail_topic(struct visit *v, enum status st, struct str name) {
+    const struct snapshot *s = st == ST_DENIED && v->user ? visit_snapshot(v, SURVEY_TOPICS, false) : NULL;
+    if (s && !visit_sees_name(v, usage_find(&s->usage, name), name))
+        return visit_deny(v, "topic", "Describe on the topic");
+    return visit_fail(v, st, "topic");
+}
+
 void *visit_take(struct visit *v, int64_t count, size_t size_bytes) {
     void *memory = arena_take_many(&v->arena, (size_t)count, size_bytes);
     if (!memory)
@@ -68,6 +80,44 @@ bool visit_sees_name(struct visit *v, const struct backend_topic_usage *topic, s
     return visit_may_ask(v, &(struct question){ACTION_DESCRIBE_TOPIC, stream_id, ACCESS_NO_TOPIC, name});
 }
 
+static bool sees_each_topic(struct visit *v, const struct snapshot *s) {
+    for (int32_t i = 0; s && i < s->usage.topics_count; i++)
+        if (!visit_sees(v, &s->usage.topics[i]))
+            return false;
+    return true;
+}
+
+bool visit_sees_all_topics(struct visit *v) {
+    const struct snapshot *s = visit_snapshot(v, SURVEY_TOPICS, false);
+    return !v->user || (s && sees_each_topic(v, s));
+}
+
+static const struct snapshot *held_snapshot(const struct visit *v, enum survey_kind kind) {
+    return v->held[kind] && !v->held[kind]->status ? &v->held[kind]->snapshot : NULL;
+}
+
+static json_t *need_show(bool is_granted, const char *operation, const char *iggy_permission) {
+    return is_granted ? json_null()
+                      : json_sprintf("%s, or the Iggy permission %s", operation, iggy_permission);
+}
+
+json_t *visit_needs(struct visit *v) {
+    const struct snapshot *topics = held_snapshot(v, SURVEY_TOPICS),
+                          *groups = held_snapshot(v, SURVEY_GROUPS);
+    const bool sees_topics = !v->user || (visit_sees_name(v, NULL, ANY_NAME) && sees_each_topic(v, topics));
+
+    bool sees_groups = visit_may(v, RIGHT_DESCRIBE_GROUPS, ANY_NAME);
+    for (const struct snapshot_group *g = v->user && groups ? groups->groups : NULL; g && sees_groups;
+         g = g->next)
+        sees_groups = visit_may(v, RIGHT_DESCRIBE_GROUPS, g->name);
+
+    const char *for_groups = v->kafka->settings.groups_have_owners ? "manage_topics" : "poll_messages";
+    return SHOWN_OBJECT({"topics", need_show(sees_topics, "Describe on all topics", "read_topics")},
+                        {"groups", need_show(sees_groups, "Describe on all groups", for_groups)},
+                        {"cluster", need_show(visit_may(v, RIGHT_READ_SERVER, STR_NULL),
+                                              "Describe on the cluster", "read_servers")});
+}
+
 const struct snapshot *visit_snapshot(struct visit *v, enum survey_kind kind, bool is_needed) {
     struct survey **topics = &v->held[SURVEY_TOPICS];
     if (!*topics && v->status == 200 && (kind == SURVEY_TOPICS || !is_needed))
@@ -83,12 +133,16 @@ const struct snapshot *visit_snapshot(struct visit *v, enum survey_kind kind, bo
     return st ? NULL : &v->held[kind]->snapshot;
 }
 
-json_t *visit_taken_at(const struct visit *v) {
+int64_t visit_taken_wall_ms(const struct visit *v) {
     int64_t wall_ms = clock_wall_ms();
     for (int i = 0; i < SURVEY_KINDS; i++)
         if (v->held[i] && v->held[i]->taken_wall_ms < wall_ms)
             wall_ms = v->held[i]->taken_wall_ms;
-    return json_integer(wall_ms);
+    return wall_ms;
+}
+
+json_t *visit_taken_at(const struct visit *v) {
+    return json_integer(visit_taken_wall_ms(v));
 }
 
 enum status visit_find_topic(struct visit *v, struct str name, bool with_settings,

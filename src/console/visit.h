@@ -11,6 +11,9 @@
 #include "kafka/service/ask.h"
 #include "kafka/service/survey.h"
 
+/* No topic can have this name, so only a permission for all topics covers it. For groups it is the wildcard. */
+#define ANY_NAME STR("*")
+
 struct visit {
     struct console_settings;
     struct recent_logins *logins;
@@ -22,12 +25,15 @@ struct visit {
     int64_t deadline_ms;
     int status; /* of HTTP; after a failure, reason is the answer, whatever the route returns */
     char reason[QUERY_REASON_BYTES];
+    bool is_pending; /* with 503: the work goes on, and a later request gets its result */
 };
 
 /* These record the first failure of a visit, and return NULL. subject: a noun, such as "topic". */
 json_t *visit_refuse(struct visit *v, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 json_t *visit_fail(struct visit *v, enum status st, const char *subject);
+json_t *visit_deny(struct visit *v, const char *subject, const char *permission);
+json_t *visit_fail_topic(struct visit *v, enum status st, struct str name); /* after visit_find_topic */
 
 /* Zeroed memory of the visit. NULL: the visit has failed. */
 MUST_USE void *visit_take(struct visit *v, int64_t count, size_t size_bytes);
@@ -40,10 +46,17 @@ bool visit_sees(struct visit *v, const struct backend_topic_usage *topic /* NULL
 /* Whether the user may describe this name. topic: the one with that name; NULL: it does not exist. */
 bool visit_sees_name(struct visit *v, const struct backend_topic_usage *topic, struct str name);
 
+/* Whether the user may describe every topic that exists. */
+bool visit_sees_all_topics(struct visit *v);
+
+/* The permissions without which lists and sums can be incomplete. Call it after taking the snapshots. */
+json_t *visit_needs(struct visit *v);
+
 /* Of all users; valid as long as the visit. NULL: not available, which with is_needed fails the visit. */
 const struct snapshot *visit_snapshot(struct visit *v, enum survey_kind kind, bool is_needed);
 
-/* The time of the oldest snapshot that the visit has used. */
+/* The time of the oldest snapshot that the visit has used, or else the present. */
+int64_t visit_taken_wall_ms(const struct visit *v);
 json_t *visit_taken_at(const struct visit *v);
 
 /* Looks a topic up as the user, and never creates it. Statuses as in backend.h. */

@@ -137,7 +137,8 @@ static void failure_report(struct failure_walk *w, const int16_t *code, struct s
                            const struct failure_subject *subject) {
     struct request *r = w->request;
     const struct failure_details *details = &r->failure;
-    const bool has_details = !details->code || details->code == code;
+    const bool has_details =
+        (!details->code || details->code == code) && (!details->error || details->error == *code);
     struct failure_rule rule = failure_rule_of(r->api, *code);
 
     /* A limit stays until the operator raises it, even if its error code asks for a retry. */
@@ -172,6 +173,8 @@ static void failure_report(struct failure_walk *w, const int16_t *code, struct s
     else if (rule.severity >= SEVERITY_INFO)
         failure_log(r, &e, own_user);
 
+    if (!e.cause[0])
+        utf8_copy(str_of(failure_general_cause(*code)), e.cause, sizeof e.cause);
     r->is_reported |= e.is_refusal;
     session_note_error(r->session, &e);
 }

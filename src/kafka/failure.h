@@ -12,6 +12,7 @@ struct request;
 /* What a handler knows of an error, and the response does not say. Texts live as long as the request. */
 struct failure_details {
     const int16_t *code; /* the field of the response that is meant; NULL: each one */
+    int16_t error;       /* only the fields with this error code are meant; 0: with any */
     struct str cause;    /* empty: the response's error_message, or a general text */
     const char *setting; /* static; the one that refuses the request; NULL: not known */
     struct str group;    /* of failure_keep_group */

@@ -92,6 +92,34 @@ static const struct failure_row {
      {SEVERITY_INFO, "A member of the group subscribes to the topic.", NULL}},
 };
 
+static const struct {
+    int16_t code;
+    const char *text;
+} general_causes[] = {
+    {KERR_NOT_LEADER_OR_FOLLOWER,
+     "The partition cannot be served now: its storage is unreachable or loading, or memory is short."},
+    {KERR_LEADER_NOT_AVAILABLE, "The topic cannot be looked up now: its storage is unreachable or busy."},
+    {KERR_REQUEST_TIMED_OUT, "The storage or the user's permissions were not available in time."},
+    {KERR_NOT_CONTROLLER, "The storage cannot make this change now."},
+    {KERR_COORDINATOR_LOAD_IN_PROGRESS, "The state that the request needs is not loaded yet."},
+    {KERR_COORDINATOR_NOT_AVAILABLE, "No broker can serve the group now."},
+    {KERR_NOT_COORDINATOR, "This broker does not coordinate the group now."},
+    {KERR_FENCED_LEADER_EPOCH, "The client's leader epoch is older than the broker's."},
+    {KERR_UNKNOWN_LEADER_EPOCH, "The client's leader epoch is newer than the broker's."},
+    {KERR_UNKNOWN_TOPIC_ID, NO_TOPIC},
+    {KERR_FETCH_SESSION_TOPIC_ID_ERROR, "The fetch session mixes names and ids of topics."},
+    {KERR_REBOOTSTRAP_REQUIRED, "The client expects another cluster or broker at this address."},
+    {KERR_UNSUPPORTED_VERSION, "The broker does not support this version or feature of the request."},
+    {KERR_INVALID_REQUEST, "A field of the request is not valid."},
+};
+
+const char *failure_general_cause(int16_t code) {
+    for (size_t i = 0; i < COUNT_OF(general_causes); i++)
+        if (general_causes[i].code == code)
+            return general_causes[i].text;
+    return "";
+}
+
 struct failure_rule failure_rule_of(const struct api *api, int16_t code) {
     assert(code != KERR_NONE);
     for (const struct failure_row *row = rows; row < rows + COUNT_OF(rows); row++)

@@ -18,4 +18,7 @@ struct failure_rule {
 };
 
 struct failure_rule failure_rule_of(const struct api *api, int16_t code);
+
+/* What a code means on this broker, if neither its rule nor the handler has a cause. Static; "": not known. */
+const char *failure_general_cause(int16_t code);
 #endif

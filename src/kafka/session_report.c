@@ -37,8 +37,8 @@ void session_note_error(struct session *s, const struct client_error *e) {
 
     struct refused_client row = refusal_of(s->peer, s->name, s->login.user.name, e->cause);
     if (e->name)
-        snprintf(row.reason, sizeof row.reason, "%s: %s%s%s", e->api, e->cause[0] ? e->cause : e->name,
-                 e->reason[0] ? " " : "", e->reason);
+        snprintf(row.reason, sizeof row.reason, "%s: %s%s%s", e->api,
+                 e->cause[0] ? e->cause : "The request was refused.", e->reason[0] ? " " : "", e->reason);
     utf8_copy(str_of(e->topic), row.topic, sizeof row.topic);
     utf8_copy(str_of(e->group), row.group, sizeof row.group);
     row.error = e->name;

@@ -8,9 +8,11 @@ import { queryText } from "./address.js";
  */
 
 /**
+ * @typedef {{topics: string | null, groups: string | null, cluster: string | null}} Needs
  * @typedef {{node_id: number, address: string, is_this: boolean}} Gateway
  * @typedef {{id: string, name: string, state: string | null, members: number | null, coordinator: number,
- *     topics: number, lag: string | null, lag_at_least: string, recent_rebalances: number}} GroupRow
+ *     topics: number, lag: string | null, lag_at_least: string, lost: string, beyond_end: number,
+ *     recent_rebalances: number}} GroupRow
  * @typedef {{rebalance: number, at: number, cause: string, reason: string, member: string | null,
  *     instance: string | null, client: string | null, host: string | null, client_reason: string | null,
  *     topic: string | null, timeout_ms: number | null, others: number}} RebalanceEvent
@@ -19,19 +21,21 @@ import { queryText } from "./address.js";
  * @typedef {{total: number, items: Subscribed[]}} Subscription
  * @typedef {{id: string, name: string, state: string | null, type: string | null, assignor: string | null,
  *     coordinator: number, lag: string | null, lag_at_least: string | null, gateways: Gateway[],
+ *     lost: string | null, beyond_end: number | null, needs: Needs,
  *     rebalances: Rebalances | null, unmatched: Subscribed[] | null,
  *     members: List<{id: string, instance: string | null, client: string, host: string,
  *         partitions: number | null, subscription: Subscription | null}> | null,
  *     partitions: List<{topic: string, partition: number, committed: string | null, end: string | null,
- *         lag: string | null, member: string | null, client: string | null}>}} Group
+ *         lag: string | null, lost: string, beyond_end: number, member: string | null,
+ *         client: string | null}>}} Group
  *
- * @typedef {{name: string, partitions: number, records: string, size_bytes: number | null,
+ * @typedef {{name: string, partitions: number, records: string | null, size_bytes: number | null,
  *     groups: number | null, cleanup_policy: string | null, retention_ms: string | null,
  *     retention_bytes: string | null, stream: string | null}} TopicRow
  * @typedef {{name: string, records: string, size_bytes: number | null, may_read: boolean,
  *     stream: string | null, iggy_topic: string | null,
  *     settings: {name: string, value: string | null, is_default: boolean}[] | null,
- *     groups: List<GroupRow> | null, gateways: Gateway[],
+ *     groups: List<GroupRow> | null, gateways: Gateway[], needs: Needs,
  *     partitions: List<{partition: number, start: string | null, end: string | null,
  *         size_bytes: number | null}>}} Topic
  *
@@ -47,8 +51,8 @@ import { queryText } from "./address.js";
  *     latency_mean_ms: (number | null)[], latency_max_ms: (number | null)[]}} Traffic
  * @typedef {{ready: boolean, problem: string | null, version: string, backend: string, user: string | null,
  *     now: number, started_at: number, traffic: Traffic | null, greatest_lag: GroupRow[] | null,
- *     most_rebalances: GroupRow[] | null,
- *     totals: {topics: number, partitions: number, records: string, size_bytes: number | null,
+ *     most_rebalances: GroupRow[] | null, needs: Needs,
+ *     totals: {topics: number, partitions: number, records: string | null, size_bytes: number | null,
  *         groups: number | null} | null,
  *     gateways: Gateway[],
  *     disk: {free_bytes: number, size_bytes: number} | null,
@@ -66,19 +70,34 @@ import { queryText } from "./address.js";
  *     bytes_out: Load, errors: number,
  *     last_error: Failure & {api: string | null, cause: string | null, is_refusal: boolean} | null}} Client
  *
- * @typedef {{overview: Overview, topics: {topics: List<TopicRow>}, topic: Topic, records: Records,
- *     groups: {groups: List<GroupRow>, gateways: Gateway[]}, group: Group,
+ * @typedef {{overview: Overview, topic: Topic, records: Records,
+ *     topics: {topics: List<TopicRow>, gateways: Gateway[], needs: Needs},
+ *     groups: {groups: List<GroupRow>, gateways: Gateway[], needs: Needs}, group: Group,
  *     clients: {node_id: number, sees_all: boolean, clients: List<Client>},
  *     ends: {id: string, partitions: List<End>}}} Routes
  */
 
 const TIMEOUT_MS = 30_000;
 
+/** @type {import("./freshness.js").Times} */
+let times = { askedAt: 0, measuredAt: 0 };
+
+/** The times of the requests that begin from now until the next call. Their answers update the result. */
+export function trackTimes() {
+    times = { askedAt: Date.now(), measuredAt: Date.now() };
+    return times;
+}
+
 export class ApiError extends Error {
-    /** @param {number} status of HTTP, or 0 without an answer @param {string} message */
-    constructor(status, message) {
+    /**
+     * @param {number} status of HTTP, or 0 without an answer
+     * @param {string} message
+     * @param {boolean} isPending the server goes on working, and a later request gets the result
+     */
+    constructor(status, message, isPending = false) {
         super(message);
         this.status = status;
+        this.isPending = isPending;
     }
 
     /** Whether the same request can succeed later. A login is not repeated: each try opens a dialog. */
@@ -97,13 +116,17 @@ export class ApiError extends Error {
 export async function get(route, values = {}) {
     // The page's own URL can hold a user name and password, which fetch refuses.
     const url = new URL(`api/v1/${route}${queryText(values)}`, location.origin + location.pathname);
+    const tracked = times;
     const response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) }).catch(() => {
         throw new ApiError(0, "check that the server is running");
     });
 
     const body = await response.json().catch(() => null);
     if (!response.ok || !body) {
-        throw new ApiError(response.status, body?.error ?? `the answer has HTTP status ${response.status}`);
+        const message = body?.error ?? `the answer has HTTP status ${response.status}`;
+        throw new ApiError(response.status, message, body?.is_pending);
     }
+
+    tracked.measuredAt = Math.min(tracked.measuredAt, Date.now() - (body.age_ms ?? 0));
     return body;
 }

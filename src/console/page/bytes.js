@@ -12,6 +12,9 @@ const LONG_BYTES = 8;
 const SCHEMA_HEADER_BYTES = 5;
 const ODD_SHARE_MAX = 0.2; // of the characters of a line that is still shown as text
 
+/** @type {Record<string, string>} */
+const SIGNS = { "\t": "⇥", "\n": "↵", "\r": "␍" };
+
 /** @param {Bytes} bytes */
 export function decode({ text, base64 = "" }) {
     if (text !== undefined) return new TextEncoder().encode(text);
@@ -133,7 +136,7 @@ export function schemaId(bytes) {
 
 /** A key for one line of a table. One of 8 bytes is more often a number. @param {Bytes | null} bytes */
 export function inlineKey(bytes) {
-    return bytes?.size === LONG_BYTES ? inline(bytes) : inlineWithSchema(bytes);
+    return bytes?.size === LONG_BYTES ? inline(bytes, true) : inlineWithSchema(bytes);
 }
 
 /** A key or value for one line of a table, with its schema id. @param {Bytes | null} bytes */
@@ -141,14 +144,15 @@ export function inlineWithSchema(bytes) {
     const id = schemaId(bytes);
     const text = textAfterSchema(bytes);
     const shown = bytes && text ? { ...bytes, text } : bytes;
-    return [id !== false && [el("span.badge", {}, `schema ${id}`), " "], inline(shown)];
+    return [id !== false && [el("span.badge", {}, `schema ${id}`), " "], inline(shown, true)];
 }
 
-/** The bytes for one line of a table. @param {Bytes | null} bytes */
-export function inline(bytes) {
+/** @param {Bytes | null} bytes @param {boolean} isOneLine line ends and tabs become signs */
+export function inline(bytes, isOneLine = false) {
     if (!bytes?.size) return el("i.muted", {}, bytes ? "empty" : "null");
 
-    const text = bytes.text ?? (nearlyText(decode(bytes)) || hex(decode(bytes)));
+    const whole = bytes.text ?? (nearlyText(decode(bytes)) || hex(decode(bytes)));
+    const text = isOneLine ? whole.replace(/[\t\n\r]/g, (blank) => SIGNS[blank]) : whole;
     const number = longNumber(bytes);
     return el(
         bytes.text === undefined ? "code.literal" : "code",

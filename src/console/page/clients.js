@@ -9,6 +9,7 @@ import { PAGE_ROWS, badge, card, empty, heading, link, muted, pager, searchBox, 
 
 const DEFAULT_SORT = "bytes_in";
 const RECENT_MS = 300_000;
+const ALL_CLIENTS_NEED = "Describe on the cluster, or the Iggy permissions read_servers and read_users";
 
 /** A small line of the facts that are known. @param {(string | null | false)[]} facts */
 function factLine(...facts) {
@@ -47,7 +48,7 @@ function identity(row) {
     const { client, peer, user, library, version, connections } = row;
     return [
         el("strong", {}, client ?? muted("no client id")),
-        factLine(peer, user && `user ${user}`, library && `${library} ${version}`),
+        factLine(peer, user && `user ${user}`, library && `${library} ${version ?? ""}`),
         connections === 0 && factLine(`disconnected, last seen ${second(row.seen_at)}`),
     ];
 }
@@ -87,7 +88,7 @@ export async function clientsView({ search, sort = DEFAULT_SORT, skip }) {
     const keyOf = (row) => JSON.stringify([row.client, row.peer, row.user, row.library, row.version]);
     const none = () =>
         search
-            ? empty("No client matches", `No client id, address, user or library contains “${search}”.`)
+            ? empty("No client matches", `No client id, address, user, library or last error contains “${search}”.`)
             : empty("No clients to show", "A Kafka client appears here with its first request.");
 
     return () => [
@@ -96,6 +97,7 @@ export async function clientsView({ search, sort = DEFAULT_SORT, skip }) {
             `${scope}, on this broker only (node ${node_id}). Each rate has its total below it.`,
             searchBox("Search clients"),
         ),
+        !sees_all && el("p.notice", {}, `For the clients of other users, you need ${ALL_CLIENTS_NEED}.`),
         el(
             "section.card.clients",
             {},
@@ -111,8 +113,10 @@ export function refusedBadge(refused, now) {
     return clients.size > 0 && badge(plural(clients.size, "refused client"), "warning");
 }
 
-/** For the overview. @param {import("./api.js").Refusal[]} refused */
+/** For the overview. @param {import("./api.js").Refusal[] | null} refused */
 export function refusedCard(refused) {
+    if (!refused) return card("Refused clients", empty("Not allowed", `You need ${ALL_CLIENTS_NEED}.`));
+
     /** @param {import("./api.js").Refusal} row */
     const keyOf = (row) => JSON.stringify([row.peer, row.client, row.user, row.reason, row.topic, row.group]);
 

@@ -15,8 +15,10 @@ import {
     kcatCommand,
     link,
     muted,
+    needsNotice,
     pager,
     searchBox,
+    stateBadge,
     table,
 } from "./parts.js";
 
@@ -28,17 +30,45 @@ import {
 const REBALANCING = ["PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"];
 const NO_NAME = "(empty name)";
 
-/** @param {{state: string | null, coordinator: number}} group */
-function stateBadge({ state, coordinator }) {
-    if (state === null) return badge(`On broker ${coordinator}`, "");
-    if (REBALANCING.includes(state)) return el("span.badge.warning", { title: state }, "Rebalancing");
-    return badge(state, state === "Stable" ? "good" : "");
+/**
+ * @param {{state: string | null, coordinator: number}} group
+ * @param {keyof import("./freshness.js").Times} time
+ */
+function groupState({ state, coordinator }, time = "measuredAt") {
+    if (state === null) return stateBadge(`On broker ${coordinator}`, "", time);
+    if (REBALANCING.includes(state)) return el("span", { title: state }, stateBadge("Rebalancing", "warning", time));
+    return stateBadge(state, state === "Stable" ? "good" : "", time);
 }
 
-/** @param {{lag: string | null, lag_at_least: string | null}} group */
-function lagText({ lag, lag_at_least: known }) {
-    if (lag !== null) return count(lag);
-    return Number(known) ? [muted("at least "), count(known)] : muted("unknown");
+/**
+ * The lag of a group or of one partition, with what the number cannot say.
+ * @param {{lag: string | null, lag_at_least?: string | null, lost: string | null, beyond_end: number | null}} row
+ */
+function lagText({ lag, lag_at_least: known, lost, beyond_end: beyond }) {
+    const partial = Number(known) ? [muted("at least "), count(known)] : !beyond && muted("unknown");
+    return [
+        lag === null ? partial : count(lag),
+        Boolean(beyond) && el("small.refusal", {}, Number(known) ? " partly beyond the end" : "beyond the end"),
+        Number(lost) > 0 && el("small.refusal", {}, ` ${count(lost)} lost`),
+    ];
+}
+
+/** A group with offsets only in hidden topics need not be at their end. @param {GroupRow} row */
+function rowLag(row) {
+    return lagText(row.topics || row.lag !== "0" ? row : { ...row, lag: null });
+}
+
+/**
+ * Without the permission, a zero would say that no group exists.
+ * @param {number | null | undefined} number @param {import("./api.js").Needs} needs
+ */
+export function groupCount(number, needs) {
+    return count(needs.groups && !number ? null : number);
+}
+
+/** Stands for an empty list of groups. @param {import("./api.js").Needs} needs @param {Element} otherwise */
+export function noGroups(needs, otherwise) {
+    return needs.groups ? empty("No group that you may describe", "Other groups can exist.") : otherwise;
 }
 
 /** In a cluster, a gateway has only a part of the groups. @param {import("./api.js").Gateway[]} gateways */
@@ -61,7 +91,7 @@ function recentRebalances(row) {
 export function rebalancingTable(rows) {
     return table(rows, (row) => row.id, [
         { title: "Group", style: "name", cell: groupLink },
-        { title: "State", style: "wide", cell: stateBadge },
+        { title: "State", style: "wide", cell: groupState },
         { title: "In 10 minutes", style: "number", cell: recentRebalances },
         barColumn(rows, (row) => row.recent_rebalances, "lag"),
     ]);
@@ -73,9 +103,9 @@ export function groupTable(rows, isSortable = false) {
     const rebalances = { title: "Rebalances", style: "number.wide", sort: "rebalances", cell: recentRebalances };
     return table(rows, (row) => row.id, [
         { title: "Group", style: "name", sort: byName, cell: groupLink },
-        { title: "State", cell: stateBadge },
+        { title: "State", cell: groupState },
         { title: "Members", style: "number.wide", cell: (row) => count(row.members) },
-        { title: "Lag", style: "number", sort: byLag, cell: lagText },
+        { title: "Lag", style: "number", sort: byLag, cell: rowLag },
         barColumn(rows, (row) => row.lag_at_least, "lag"),
         ...(isSortable ? [rebalances] : []),
     ]);
@@ -83,10 +113,14 @@ export function groupTable(rows, isSortable = false) {
 
 /** @type {import("./parts.js").View} */
 export async function groupsView({ search, topic, sort, skip }) {
-    const { groups, gateways } = await get("groups", { search, topic, sort, skip, limit: PAGE_ROWS });
+    const { groups, gateways, needs } = await get("groups", { search, topic, sort, skip, limit: PAGE_ROWS });
     const example = !groups.total && !search && (await kcatCommand("-G readers greetings"));
 
-    const subtitle = [plural(groups.total, "consumer group"), topic && ` of the topic ${topic}`];
+    const subtitle = [
+        plural(groups.total, "consumer group"),
+        topic && ` of the topic ${topic}`,
+        needs.groups && " that you may describe",
+    ];
     const none = () =>
         example
             ? empty(
@@ -99,7 +133,12 @@ export async function groupsView({ search, topic, sort, skip }) {
     return () => [
         heading("Groups", subtitle, searchBox("Search groups")),
         clusterNotice(gateways),
-        el("section.card", {}, groups.total ? [groupTable(groups.items, true), pager(groups)] : none()),
+        needsNotice(needs, "groups", "topics"),
+        el(
+            "section.card",
+            {},
+            groups.total ? [groupTable(groups.items, true), pager(groups)] : search ? none() : noGroups(needs, none()),
+        ),
     ];
 }
 
@@ -111,8 +150,9 @@ function otherGatewayCard({ coordinator, gateways }) {
 }
 
 /** The reason for lag that the group's state shows, or false. @param {Group} group */
-function diagnosis({ state, members, partitions, lag }) {
+function diagnosis({ state, members, partitions, lag, beyond_end, needs }) {
     if (REBALANCING.includes(state ?? "")) return "The group is rebalancing. Moving partitions are not read.";
+    if (beyond_end || (needs.topics && !partitions.total)) return false;
     if (lag === null && !partitions.total) return "The lag is not known: no committed offset was found.";
     if (lag === null) return "The whole lag is not known: a partition that the group reads has no commit.";
     if (!Number(lag) || !members) return false;
@@ -120,6 +160,18 @@ function diagnosis({ state, members, partitions, lag }) {
 
     const isUnread = partitions.items.some((row) => Number(row.lag) && row.member === null);
     return isUnread && "Some partitions with lag have no member. Check the members' subscriptions.";
+}
+
+/** Advice on committed offsets outside their partitions. @param {Group} group */
+function offsetAdvice({ lost, beyond_end: beyond }) {
+    return [
+        Number(lost) > 0 &&
+            `The group has lost ${plural(lost ?? 0, "record")}, deleted before its committed offsets got there.` +
+                " The lag counts only the stored ones. With auto.offset.reset=latest, a consumer skips those too.",
+        Boolean(beyond) &&
+            `The committed offset is beyond the end in ${plural(beyond ?? 0, "partition")}.` +
+                " The group can skip the records up to that offset. Stop it, and reset its offsets.",
+    ];
 }
 
 /** Advice on subscriptions that deliver no records, or false. @param {Group} group */
@@ -189,9 +241,22 @@ function rebalanceTable({ events, restricted }) {
     ];
 }
 
-/** @param {Group["partitions"]} partitions */
-function lagTable(partitions) {
-    if (!partitions.total) return empty("No partitions", "The group has no commit and no assignment.");
+/** Only an offset within its partition has records to show. @param {Group["partitions"]["items"][0]} row */
+function committedCell({ topic, partition, committed: offset, lost, beyond_end }) {
+    if (offset === null) return muted("no commit");
+    if (beyond_end) return count(offset);
+    if (lost === "0") return link(count(offset), "records", { topic, partition, offset });
+
+    const start = String(BigInt(offset) + BigInt(lost));
+    return [count(offset), el("small", {}, " start ", link(count(start), "records", { topic, partition, offset: start }))];
+}
+
+/** @param {Group} group */
+function lagTable({ partitions, needs }) {
+    if (!partitions.total) {
+        const where = needs.topics ? " in a topic that you may describe" : "";
+        return empty("No partitions", `The group has no commit and no assignment${where}.`);
+    }
 
     return [
         table(partitions.items, (row) => `${row.topic} ${row.partition}`, [
@@ -203,16 +268,9 @@ function lagTable(partitions) {
                 cell: ({ member, client }) =>
                     member === null ? muted(UNKNOWN) : el("span", { title: member }, client || member),
             },
-            {
-                title: "Committed",
-                style: "number",
-                cell: ({ topic, partition, committed: offset }) =>
-                    offset === null
-                        ? muted("no commit")
-                        : link(count(offset), "records", { topic, partition, offset }),
-            },
+            { title: "Committed", style: "number", cell: committedCell },
             { title: "End offset", style: "number.wide", cell: (row) => count(row.end) },
-            { title: "Lag", style: "number", cell: (row) => count(row.lag) },
+            { title: "Lag", style: "number", cell: (row) => (row.committed === null ? UNKNOWN : lagText(row)) },
             barColumn(partitions.items, (row) => row.lag, "lag"),
         ]),
         pager(partitions),
@@ -241,7 +299,7 @@ function subscriptionCell(subscription, isRestricted) {
 
 /** @param {Group["members"]} members @param {boolean} isRestricted */
 function memberTable(members, isRestricted) {
-    if (!members) return empty("Not allowed", "The members read a topic that you may not see.");
+    if (!members) return empty("Not allowed", "You need Describe on each topic that the members read.");
     if (!members.total) return empty("No members", "No consumer is in this group now.");
 
     return [
@@ -272,22 +330,23 @@ function memberTable(members, isRestricted) {
 export async function groupView({ id, skip, members_skip }) {
     const group = await get("group", { id, skip, members_skip, limit: PAGE_ROWS });
     const title = () =>
-        heading([el("bdi", {}, group.name || NO_NAME), stateBadge(group)], link("All groups", "groups"));
+        heading([el("bdi", {}, group.name || NO_NAME), groupState(group, "askedAt")], link("All groups", "groups"));
     const { rebalances } = group;
     if (!rebalances) return () => [title(), otherGatewayCard(group)];
 
-    const reasons = [subscriptionAdvice(group), slowClientAdvice(rebalances) || diagnosis(group)];
+    const reasons = [...offsetAdvice(group), subscriptionAdvice(group), slowClientAdvice(rebalances) || diagnosis(group)];
     return () => [
         title(),
         ...reasons.map((reason) => reason && el("p.notice.warning", {}, el("span", {}, reason))),
+        needsNotice(group.needs, "topics"),
         figures({
-            Lag: lagText(group),
+            Lag: lagText(group.partitions.total ? group : { ...group, lag: null }),
             Members: count(group.members?.total),
             Rebalances: [count(rebalances.total), el("small", {}, ` (${count(rebalances.recent)} in 10 min)`)],
             Protocol: group.type || UNKNOWN,
             Assignor: group.assignor || UNKNOWN,
         }),
-        card("Lag by partition", lagTable(group.partitions)),
+        card("Lag by partition", lagTable(group)),
         card("Members", memberTable(group.members, rebalances.restricted)),
         card("Last rebalances", rebalanceTable(rebalances)),
     ];

@@ -11,11 +11,12 @@ import { PAGE_ROWS } from "./parts.js";
 /** @typedef {{offset?: string, time?: string, before?: string}} Place */
 
 /**
- * all: the number of partitions. chosen: those that the address selects.
- * @typedef {{name: string, id: string, all: number, chosen: End[]}} Ends
+ * all: the partitions. chosen: those that the address selects.
+ * @typedef {{name: string, id: string, all: End[], chosen: End[]}} Ends
  *
  * rows: oldest first. older, newer: the `before` and `offset` of the neighbouring pages, if there are any.
- * @typedef {{rows: Row[], older: string | false, newer: string | false}} Page
+ * starts: the start offset of each chosen partition.
+ * @typedef {{rows: Row[], older: string | false, newer: string | false, starts: string[]}} Page
  *
  * The page has the offsets between from and to. waiting: read, but not on the page.
  * @typedef {{ends: End, place: Place, from: string, to: string, start: string, waiting: Row[],
@@ -40,7 +41,7 @@ export async function readEnds({ topic = "", partition }) {
 
     const chosen = all.filter((ends) => !partition || String(ends.partition) === partition);
     if (partition && !chosen.length) throw new ApiError(404, "the partition does not exist");
-    return { name: topic, id, all: all.length, chosen };
+    return { name: topic, id, all, chosen };
 }
 
 /**
@@ -161,7 +162,8 @@ function pageOf(rows, cursors, isBackward) {
 
     const hasPassed = cursors.some(({ from, start, ends }) => from !== (isBackward ? ends.end : start));
     const back = hasPassed && cursors.map((cursor) => cursor.from).join(".");
+    const starts = cursors.map((cursor) => cursor.start);
     return isBackward
-        ? { rows: rows.reverse(), older: onward, newer: back }
-        : { rows, older: back, newer: onward };
+        ? { rows: rows.reverse(), older: onward, newer: back, starts }
+        : { rows, older: back, newer: onward, starts };
 }

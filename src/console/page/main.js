@@ -1,10 +1,10 @@
 // Shows the view of the current address, refreshes it, and handles the user's input.
 
 import { addressWith, currentAddress } from "./address.js";
-import { ApiError } from "./api.js";
+import { ApiError, trackTimes } from "./api.js";
 import { clientsView } from "./clients.js";
 import { el, update } from "./dom.js";
-import { clock } from "./format.js";
+import { ageNotice, isCurrent, noteData, noteFailure } from "./freshness.js";
 import { groupView, groupsView } from "./groups.js";
 import { overviewView } from "./overview.js";
 import { button, empty } from "./parts.js";
@@ -17,6 +17,7 @@ import { topicView, topicsView } from "./topics.js";
 const REFRESH_MS = 2000;
 const REST_FACTOR = 4; // a view that loads slowly rests so many times as long
 const REST_MS_MAX = 30_000;
+const AGE_MS = 1000;
 const SOON_MS = 500;
 const TYPING_MS = 120;
 
@@ -45,7 +46,8 @@ const [main, problem, live] = /** @type {HTMLElement[]} */ (["main", "#problem",
 
 /** @type {() => import("./dom.js").Content} */
 let draw = () => null;
-let loadedAt = 0; // when the data of this address arrived; 0 without data
+let hasData = false; // of this address
+let drawnFreshness = "";
 let subject = ""; // the view with its topic or group
 let turn = 0; // only the answers of the latest turn are shown
 let timer = 0;
@@ -67,25 +69,30 @@ function isHeld() {
     return isPaused || document.hidden || isSelecting;
 }
 
+function freshness() {
+    return `${isCurrent("askedAt")} ${isCurrent("measuredAt")}`;
+}
+
+/** Data also age while the page is paused or a request hangs, so this does not wait for an answer. */
 function showLiveState() {
-    const state = isHeld() ? "Paused" : problem.firstChild || find(".error") ? "Retrying" : "Live";
+    if (freshness() !== drawnFreshness) redraw();
+    update(problem, ageNotice(isHeld()));
+
+    const state = isHeld() ? "Paused" : !isCurrent("askedAt") || find(".error") ? "Retrying" : "Live";
     update(live, state);
     live.className = state.toLowerCase();
 }
 
 /** A temporary error leaves the last data on the screen. @param {ApiError} error */
-function showError({ status, message, isTemporary }) {
-    const title = ERROR_TITLES[status] ?? "The server cannot answer now";
-    if (loadedAt && isTemporary && status !== 404) {
-        update(
-            problem,
-            el("p.notice.bad", {}, `${title}: ${message}. These data are from ${clock(loadedAt)}.`),
-        );
+function showError({ status, message, isTemporary, isPending }) {
+    const title = ERROR_TITLES[status] ?? (isPending ? "Please wait" : "The server cannot answer now");
+    if (hasData && isTemporary && status !== 404) {
+        noteFailure(`${title}: ${message}`);
         return;
     }
 
-    loadedAt = 0;
-    update(problem, null);
+    hasData = false;
+    noteData(null);
     draw = () =>
         el(
             "section.card.error",
@@ -107,6 +114,8 @@ function showError({ status, message, isTemporary }) {
 /** Draws the view. The focus moves into a record's panel when it opens, and back to the row afterwards. */
 function redraw() {
     const row = find("tbody [aria-current]");
+    drawnFreshness = freshness();
+    main.classList.toggle("old", !isCurrent("askedAt"));
     update(main, el("div.stack", { "data-key": subject }, draw()));
 
     if (row !== find("tbody [aria-current]")) (find("aside") ?? row)?.focus({ preventScroll: true });
@@ -115,7 +124,7 @@ function redraw() {
 /** @param {boolean} isRefresh */
 async function load(isRefresh) {
     const { view, query } = currentAddress();
-    const [ownTurn, beganMs] = [turn, performance.now()];
+    const [ownTurn, beganMs, times] = [turn, performance.now(), trackTimes()];
     const loading = VIEWS.get(view)?.load(query, isRefresh);
     const result =
         (await loading?.catch((error) => {
@@ -127,14 +136,15 @@ async function load(isRefresh) {
     // The first answer can lack the numbers that the server is still measuring.
     const restMs = result instanceof ApiError ? 0 : (performance.now() - beganMs) * REST_FACTOR;
     const delayMs = isRefresh ? Math.min(Math.max(REFRESH_MS, restMs), REST_MS_MAX) : SOON_MS;
-    if (!(result instanceof ApiError) || result.isTemporary) schedule(refresh, delayMs);
-    if (isRefresh && isHeld()) return;
+    const isDropped = isRefresh && isHeld();
+    if (isDropped || !(result instanceof ApiError) || result.isTemporary) schedule(refresh, delayMs);
+    if (isDropped) return;
 
     if (result instanceof ApiError) {
         showError(result);
     } else {
-        [draw, loadedAt] = [result, Date.now()];
-        update(problem, null);
+        [draw, hasData] = [result, true];
+        noteData(times);
     }
 
     redraw();
@@ -163,10 +173,11 @@ function navigate(delayMs = 0) {
         if (main.contains(document.activeElement)) main.focus();
         subject = `${view} ${name}`;
         draw = () => el("p.loading", { role: "status" }, "Loading…");
+        noteData(null);
         redraw();
     }
 
-    loadedAt = 0;
+    hasData = false;
     main.setAttribute("aria-busy", "true");
     schedule(() => load(false), delayMs);
 }
@@ -174,6 +185,7 @@ function navigate(delayMs = 0) {
 addEventListener("hashchange", () => navigate());
 document.addEventListener("selectionchange", showLiveState);
 document.addEventListener("visibilitychange", showLiveState);
+setInterval(showLiveState, AGE_MS);
 
 live.addEventListener("click", () => {
     isPaused = !isHeld();

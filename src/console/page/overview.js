@@ -4,10 +4,22 @@ import { get } from "./api.js";
 import { refusedBadge, refusedCard } from "./clients.js";
 import { el } from "./dom.js";
 import { count, duration, rounded, size } from "./format.js";
-import { clusterNotice, groupTable, rebalancingTable } from "./groups.js";
-import { badge, card, command, empty, figures, heading, kcatCommand, link, muted } from "./parts.js";
+import { isCurrent } from "./freshness.js";
+import { clusterNotice, groupCount, groupTable, noGroups, rebalancingTable } from "./groups.js";
+import {
+    card,
+    command,
+    empty,
+    figures,
+    heading,
+    kcatCommand,
+    link,
+    muted,
+    needsNotice,
+    stateBadge,
+} from "./parts.js";
 import { plot } from "./plot.js";
-import { FIRST_TOPIC_ADVICE } from "./topics.js";
+import { FIRST_TOPIC_ADVICE, loadingNotice } from "./topics.js";
 
 /** @typedef {import("./api.js").Overview} Overview */
 
@@ -19,8 +31,8 @@ function summary({ ready, problem, backend, version, now, started_at, user, refu
         `up for ${duration(Math.ceil((now - started_at) / 1000) * 1000)}`,
         user && `logged in as ${user}`,
     ];
-    const state = ready ? badge("Ready", "good") : badge("Not ready", "bad");
-    const health = partition_health?.offline ? badge("Partitions offline", "bad") : null;
+    const state = ready ? stateBadge("Ready", "good") : stateBadge("Not ready", "bad");
+    const health = partition_health?.offline && isCurrent("askedAt") ? stateBadge("Partitions offline", "bad") : null;
     return [
         heading(["Overview", state, health, refusedBadge(refused ?? [], now)], facts.filter(Boolean).join(" · ")),
         problem && el("p.notice.bad", {}, problem),
@@ -28,14 +40,16 @@ function summary({ ready, problem, backend, version, now, started_at, user, refu
 }
 
 /** @param {Overview} overview */
-function totalFigures({ totals, disk, partition_health: health }) {
+function totalFigures({ totals, disk, partition_health: health, needs }) {
+    // A zero would say that the broker has none.
+    const stored = needs.topics && !totals?.topics ? null : totals;
     return figures({
-        Topics: link(count(totals?.topics), "topics"),
-        Partitions: count(totals?.partitions),
+        Topics: link(count(stored?.topics), "topics"),
+        Partitions: count(stored?.partitions),
         ...(health && { "Under-replicated": count(health.under_replicated), Offline: count(health.offline) }),
-        Groups: link(count(totals?.groups), "groups"),
-        Records: count(totals?.records),
-        Stored: size(totals?.size_bytes),
+        Groups: link(groupCount(totals?.groups, needs), "groups"),
+        Records: count(stored?.records),
+        Stored: size(stored?.size_bytes),
         ...(disk && {
             "Free disk": [size(disk.free_bytes), el("small", {}, ` of ${size(disk.size_bytes)}`)],
         }),
@@ -60,10 +74,10 @@ function plots(traffic) {
 }
 
 /** @param {Overview} overview */
-function lagCard({ greatest_lag: groups, gateways }) {
+function lagCard({ greatest_lag: groups, gateways, needs }) {
     const none = groups
-        ? empty("No group is behind", "Consumer groups with unread records appear here.")
-        : empty("Not known yet", "Lag appears when the server has read the offsets.");
+        ? noGroups(needs, empty("No consumer group", "The groups with the most unread records appear here."))
+        : empty("Not known now", "Lag appears when the server has read the offsets.");
     const all = link("All groups", "groups", { sort: "lag" });
     return card("Highest consumer lag", [clusterNotice(gateways), groups?.length ? groupTable(groups) : none], all);
 }
@@ -90,7 +104,7 @@ function serversCard({ gateways, iggy_nodes }) {
                 line(`Broker ${node_id}`, address, is_this && gateways.length > 1 && muted("this one")),
             ),
             iggy_nodes?.map(({ address, state }) =>
-                line("Iggy node", address, badge(state, { up: "good", down: "bad", outvoted: "bad" }[state] ?? "")),
+                line("Iggy node", address, stateBadge(state, { up: "good", down: "bad", outvoted: "bad" }[state] ?? "")),
             ),
         ),
     );
@@ -99,23 +113,23 @@ function serversCard({ gateways, iggy_nodes }) {
 /** @type {import("./parts.js").View} */
 export async function overviewView() {
     const overview = await get("overview");
-    const { totals, traffic, refused } = overview;
+    const { totals, traffic, refused, needs } = overview;
     const example =
         totals?.topics === 0 && !overview.user && (await kcatCommand("-P -t greetings", "echo hello"));
 
     return () => [
         summary(overview),
         example && el("p.notice.good", {}, `No topics yet. ${FIRST_TOPIC_ADVICE}`, command(example)),
+        needsNotice(needs, "topics", "groups", "cluster"),
+        totals?.records === null && loadingNotice(),
         totalFigures(overview),
-        traffic
-            ? plots(traffic)
-            : el("p.notice", {}, "Plots and sizes need the permission to describe the cluster."),
+        traffic && plots(traffic),
         el(
             "div.columns",
             {},
             el("div.stack", {}, lagCard(overview), rebalancesCard(overview)),
             el("div.stack", {}, serversCard(overview)),
         ),
-        refused && refusedCard(refused),
+        refusedCard(refused),
     ];
 }

@@ -4,6 +4,7 @@ import { addressOf, addressWith, currentAddress } from "./address.js";
 import { get } from "./api.js";
 import { el } from "./dom.js";
 import { count } from "./format.js";
+import { isCurrent } from "./freshness.js";
 
 /** @typedef {import("./dom.js").Content} Content */
 
@@ -19,6 +20,12 @@ import { count } from "./format.js";
  */
 
 export const PAGE_ROWS = 50;
+
+const LIMITS = {
+    topics: "Lists, sums and lag have only the topics that you may describe. For all, you need",
+    groups: "Only the groups that you may describe are shown and counted. For all, you need",
+    cluster: "For sizes, plots and Iggy's nodes, you need",
+};
 
 /** @param {Content} text @param {string} view @param {import("./address.js").Values} [values] */
 export function link(text, view, values) {
@@ -38,6 +45,24 @@ export function muted(text) {
 /** @param {string} text @param {string} tone "good", "warning", "bad" or "" */
 export function badge(text, tone) {
     return el(`span.badge.${tone}`, {}, text);
+}
+
+/**
+ * A badge for a state that can change at any time.
+ * @param {string} text @param {string} tone @param {keyof import("./freshness.js").Times} time when it was seen
+ */
+export function stateBadge(text, tone, time = "askedAt") {
+    return isCurrent(time) ? badge(text, tone) : el("span.badge", { title: `Last seen: ${text}` }, "Unknown");
+}
+
+/**
+ * Names the missing permissions that limit a view.
+ * @param {import("./api.js").Needs} needs
+ * @param {(keyof import("./api.js").Needs)[]} kinds those that matter in the view
+ */
+export function needsNotice(needs, ...kinds) {
+    const lines = kinds.filter((kind) => needs[kind]).map((kind) => el("div", {}, `${LIMITS[kind]} ${needs[kind]}.`));
+    return lines.length > 0 && el("div.notice", { "data-key": "needs" }, el("div", {}, lines));
 }
 
 /** @param {Content} title @param {Content} subtitle @param {Content} [action] */

@@ -112,7 +112,7 @@ export function plot(title, { end, step_ms }, format, series) {
                 series.map(({ values }, index) => curve(values, steps, top, index)).reverse(),
                 cursor !== null && el("line.cursor", { x1: x, x2: x, y2: "100%" }),
                 dots,
-                !greatest && el("text.idle", { x: "50%", y: "50%" }, "No traffic in this time"),
+                !greatest && el("text.idle", { x: "50%", y: "50%" }, "None by Kafka clients"),
             ),
         ),
     );

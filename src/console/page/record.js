@@ -137,7 +137,7 @@ function contents({ key, value, timestamp, compression, headers, headers_count, 
  * @param {string} offset
  * @param {import("./address.js").Query} query
  */
-export function recordPanel({ topic, partition, records: [record] }, offset, { format, search }) {
+export function recordPanel({ topic, partition, end, records: [record] }, offset, { format, search }) {
     shownRecord = record?.offset === offset ? { topic, partition, ...record } : undefined;
     const close = { id: "close", href: addressWith({ record: null }), "aria-keyshortcuts": "Escape" };
     return el(
@@ -154,7 +154,9 @@ export function recordPanel({ topic, partition, records: [record] }, offset, { f
             ? contents(record, format)
             : empty(
                   "No record at this offset",
-                  "The record was deleted or compacted, or is not written yet.",
+                  BigInt(offset) < BigInt(end)
+                      ? "The record was deleted or compacted, or the offset was skipped."
+                      : `It is not written yet: the partition ends at ${count(end)}.`,
               ),
     );
 }

@@ -4,6 +4,7 @@ import { addressWith, currentAddress } from "./address.js";
 import { inlineKey, inlineWithSchema } from "./bytes.js";
 import { el } from "./dom.js";
 import { count, dateTime, plural, size } from "./format.js";
+import { isCurrent } from "./freshness.js";
 import { readEnds, readPage } from "./listing.js";
 import {
     PAGE_ROWS,
@@ -18,7 +19,7 @@ import {
     table,
 } from "./parts.js";
 import { readRecord, recordPanel } from "./record.js";
-import { followSearch, matchesOf, searchOf, searchProgress } from "./search.js";
+import { followSearch, matchesOf, scopeOf, searchOf, searchProgress } from "./search.js";
 import { topicList } from "./topics.js";
 
 /** @typedef {import("./address.js").Query} Query */
@@ -37,7 +38,7 @@ const chooseTopic = topicList("Records", " · choose one to see its records", (t
 /**
  * The last result of a request, which is reused while the user reads.
  * @template T
- * @returns {(key: unknown[], mayReuse: boolean, load: () => Promise<T>) => Promise<T>}
+ * @returns {(key: unknown[], mayReuse: (value: T) => boolean, load: () => Promise<T>) => Promise<T>}
  */
 function lastResult() {
     /** @type {{key: string, value: T} | undefined} */
@@ -45,7 +46,7 @@ function lastResult() {
     let calls = 0;
     return async (key, mayReuse, load) => {
         const call = ++calls;
-        if (mayReuse && last?.key === key.join()) return last.value;
+        if (last?.key === key.join() && mayReuse(last.value)) return last.value;
 
         const value = await load();
         if (call === calls) last = { key: key.join(), value };
@@ -53,7 +54,7 @@ function lastResult() {
     };
 }
 
-/** @type {ReturnType<typeof lastResult<{ends: Ends, page: Page | undefined}>>} */
+/** @type {ReturnType<typeof lastResult<Page>>} */
 const lastList = lastResult();
 /** @type {ReturnType<typeof lastResult<Records>>} */
 const lastRecord = lastResult();
@@ -106,8 +107,8 @@ function choice(name, titles, chosen) {
 /** @param {Ends} ends @param {Query} query @param {boolean} isFollowing */
 function controls({ all }, { partition = "", offset = "", time, search = "", in: part = "" }, isFollowing) {
     /** @type {[string, string][]} */
-    const partitions = Array.from({ length: all }, (_, index) => [String(index), String(index)]);
-    if (all > 1) partitions.unshift(["", "All"]);
+    const partitions = all.map((ends) => [String(ends.partition), String(ends.partition)]);
+    if (all.length > 1) partitions.unshift(["", "All"]);
 
     /** @param {string} label @param {import("./dom.js").Attributes} attributes */
     const form = (label, attributes, action = "Go") =>
@@ -160,7 +161,7 @@ function recordTable(rows, open) {
 
 /** @param {Ends} ends @param {Page} page @param {Query} query */
 function footer({ chosen }, { older, newer }, query) {
-    const records = count(chosen.reduce((sum, ends) => sum + BigInt(ends.count), 0n));
+    const records = chosen.reduce((sum, ends) => sum + BigInt(ends.count), 0n);
     const where =
         chosen.length === 1
             ? `· end offset ${count(chosen[0].end)}`
@@ -169,7 +170,7 @@ function footer({ chosen }, { older, newer }, query) {
     return el(
         "footer",
         {},
-        muted(`${records} records ${where}`),
+        muted(`${plural(records, "record")} ${where}`),
         button("Older", older && addressWith({ ...moved, before: older })),
         button("Newer", newer && addressWith({ ...moved, offset: newer })),
     );
@@ -180,13 +181,26 @@ function orderedTable(rows, query) {
     return recordTable(orderOf(query) === "newest" ? [...rows].reverse() : rows, query.record);
 }
 
+/** Says that the list does not begin at the chosen offset. @param {Ends} ends @param {Page} page @param {Query} query */
+function offsetNotice({ chosen }, { starts: [start] }, { offset = "" }) {
+    if (chosen.length !== 1 || !/^\d+$/.test(offset)) return null;
+
+    const [{ end }] = chosen;
+    const where =
+        BigInt(offset) < BigInt(start)
+            ? `before the start of the partition, which is ${count(start)}`
+            : BigInt(offset) > BigInt(end) && `beyond the end of the partition, which is ${count(end)}`;
+    return where ? el("p.notice.warning", { "data-key": "offset" }, `Offset ${count(offset)} is ${where}.`) : null;
+}
+
 /** @param {Ends} ends @param {Page} page @param {Query} query */
 async function listContent(ends, page, query) {
     const isAtEnd = !(query.offset || query.time || query.before);
     const target = ends.chosen.length === 1 ? `${ends.name} -p ${ends.chosen[0].partition}` : ends.name;
     const example = isAtEnd && !page.rows.length && (await kcatCommand(`-P -t ${target}`, "echo hello"));
+    const title = ends.chosen.every(({ end }) => end === "0") ? "No records yet" : "No records are left";
     if (example)
-        return () => empty("No records yet", "New records appear here as they arrive.", command(example));
+        return () => empty(title, "New records appear here as they arrive.", command(example));
 
     return () => [
         page.rows.length
@@ -206,10 +220,10 @@ async function searchContent(ends, query, isRefresh, isHeld) {
             ? empty("Nothing found so far", "Some records have not been searched yet.")
             : empty(
                   "No record matches",
-                  `No searched record has “${query.search}”. Upper and lower case differ.`,
+                  `“${query.search}” was not found in ${scopeOf(query, ends)}. Upper and lower case differ.`,
               );
     return () => [
-        searchProgress(search, isHeld),
+        searchProgress(search, ends, isHeld),
         matchesOf(search).length ? orderedTable(matchesOf(search), query) : none(),
     ];
 }
@@ -224,6 +238,21 @@ function withNeighbours(query, [record, partition, offset]) {
     return { ...query, ...changes };
 }
 
+/**
+ * Reads the open record again only if it may have arrived or been deleted.
+ * @param {Ends} ends @param {string[]} open @param {boolean} isRefresh
+ */
+function followRecord({ name, id, all }, [record, partition, offset], isRefresh) {
+    const { end = 0, count: stored = 0 } = all[Number(partition)] ?? {};
+    const start = BigInt(end) - BigInt(stored);
+    const isWithin = start <= BigInt(offset) && BigInt(offset) < BigInt(end);
+    return lastRecord(
+        [id, record, isWithin || `${start} ${end}`],
+        (answer) => isRefresh && BigInt(offset) < BigInt(answer.end),
+        () => readRecord({ topic: name, partition, offset }),
+    );
+}
+
 /** @type {import("./parts.js").View} */
 export async function recordsView(asked, isRefresh) {
     if (!asked.topic) return chooseTopic(asked, isRefresh);
@@ -232,24 +261,22 @@ export async function recordsView(asked, isRefresh) {
     const query = open ? withNeighbours(asked, open) : asked;
     const { topic = "", partition, offset, time, before, record, search } = query;
 
-    // The list stands still while a record is open or the keyboard is in the list.
-    const isHeld = Boolean(open || document.querySelector(".records tbody :focus-visible"));
     const load = ++loads;
-    const { ends, page } = await lastList(
-        [topic, partition, offset, time, before, search],
-        isHeld && (isRefresh || !search),
-        async () => {
-            const ends = await readEnds(query);
-            return { ends, page: search ? undefined : await readPage(query, ends) };
-        },
-    );
+    const ends = await readEnds(query);
+    const opened = open && (await followRecord(ends, open, isRefresh));
+
+    // The list stands still while one of its records is open, or the keyboard is in the list.
+    const isHeld = Boolean(open || document.querySelector(".records tbody :focus-visible"));
+    const isFound = opened?.records[0]?.offset === open?.[2];
+    const page = search
+        ? undefined
+        : await lastList(
+              [ends.id, partition, offset, time, before],
+              ({ rows }) => (open ? isFound && rows.some((row) => idOf(row) === record) : isHeld),
+              () => readPage(query, ends),
+          );
     if (load === loads) listed = { topic, rows: page?.rows ?? [] };
 
-    const opened =
-        open &&
-        (await lastRecord([topic, record], isRefresh, () =>
-            readRecord({ topic, partition: open[1], offset: open[2] }),
-        ));
     const content = page
         ? await listContent(ends, page, query)
         : await searchContent(ends, query, isRefresh, isHeld);
@@ -260,7 +287,8 @@ export async function recordsView(asked, isRefresh) {
             " · ",
             link("About this topic", "topic", { name: topic }),
         ]),
-        controls(ends, query, !(offset || time || before || search || isHeld)),
+        controls(ends, query, !(offset || time || before || search || isHeld) && isCurrent("askedAt")),
+        page && offsetNotice(ends, page, query),
         el(
             "div.records",
             {},

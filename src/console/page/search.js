@@ -1,10 +1,10 @@
 // Searches the chosen partitions in rounds, one request at a time. The server keeps no state of a search,
 // so it ends when the page stops asking. Afterwards each refresh of the page searches the new records.
 
-import { currentAddress } from "./address.js";
+import { addressWith, currentAddress } from "./address.js";
 import { ApiError, get } from "./api.js";
 import { el } from "./dom.js";
-import { count, plural, size } from "./format.js";
+import { count, dateTime, plural, size } from "./format.js";
 import { PREVIEW_BYTES, compareTimes, placeAfter, placeOf, rowsOf } from "./listing.js";
 import { bar, muted } from "./parts.js";
 
@@ -63,13 +63,17 @@ export function dropSearch(isForced) {
         current = undefined;
 }
 
-/** Asks again if the server is busy. @param {import("./address.js").Values} values */
-async function getRecords(values) {
+/**
+ * Asks again if the server is busy, or still looks for the time.
+ * @param {Search} search @param {import("./address.js").Values} values
+ */
+async function getRecords(search, values) {
     for (let tries = 1; ; tries++) {
         try {
             return await get("records", values);
         } catch (error) {
-            if (!(error instanceof ApiError) || error.status !== 503 || tries === TRIES_MAX) throw error;
+            if (!(error instanceof ApiError) || error.status !== 503) throw error;
+            if (error.isPending ? search !== current || search.pause : tries >= TRIES_MAX) throw error;
             await new Promise((resume) => setTimeout(resume, RETRY_MS));
         }
     }
@@ -83,7 +87,7 @@ async function getRecords(values) {
 async function readMatches(search, partition, place, limit) {
     const { topic, search: text, in: part } = search.query;
     const beganMs = performance.now();
-    const answer = await getRecords({
+    const answer = await getRecords(search, {
         ...{ topic, partition, search: text, in: part || null, limit },
         ...{ ...place, bytes: PREVIEW_BYTES, read_bytes: search.stepBytes },
     });
@@ -149,7 +153,7 @@ export async function resumeSearch() {
             // The other partitions come first when the search goes on.
             const [failed] = search.cursors.splice(0, 1);
             search.cursors.push(failed);
-            search.pause = `Failed in partition ${failed.partition}: ${error.message}`;
+            search.pause ||= `Failed in partition ${failed.partition}: ${error.message}`;
         });
         search.isAsking = false;
     }
@@ -248,13 +252,38 @@ function tailState(search, isHeld) {
     );
 }
 
-/** @param {Search} search @param {boolean} isHeld whether the list stands still */
-export function searchProgress(search, isHeld) {
+/** @param {Query} query @param {import("./listing.js").Ends} ends @returns {string} "" for the whole topic */
+function limitsOf({ partition, offset, time, before }, { all }) {
+    const position = (/** @type {string} */ text) => (/^\d+$/.test(text) ? `offset ${count(text)}` : "this page's offsets");
+    const range = time ? `from ${dateTime(time)}` : offset ? `from ${position(offset)}` : before && `before ${position(before)}`;
+    const isOne = partition && all.length > 1;
+    return isOne || range ? [isOne ? `partition ${partition}` : "the topic", range].filter(Boolean).join(" ") : "";
+}
+
+/** The searched records, in words. @param {Query} query @param {import("./listing.js").Ends} ends */
+export function scopeOf(query, ends) {
+    const part = { key: "keys", whole_key: "whole keys", value: "values", header: "headers" }[query.in ?? ""];
+    return `${part ? `the ${part} of ` : ""}${limitsOf(query, ends) || "the whole topic"}`;
+}
+
+/** @param {Query} query @param {import("./listing.js").Ends} ends */
+function scopeLine(query, ends) {
+    const href = addressWith({ partition: null, offset: null, time: null, before: null, order: null, record: null });
+    return el(
+        "div.muted",
+        { id: "scope" },
+        `The search covers ${scopeOf(query, ends)}. `,
+        limitsOf(query, ends) && el("a", { href }, "Search the whole topic"),
+    );
+}
+
+/** @param {Search} search @param {import("./listing.js").Ends} ends @param {boolean} isHeld whether the list stands still */
+export function searchProgress(search, ends, isHeld) {
     const { cursors, rows, searched, readBytes, pause, tail } = search;
     const all = cursors.reduce((sum, cursor) => sum + cursor.left, searched);
     const isDone = !cursors.length;
     const state = isDone ? "Finished" : pause || "Searching";
-    const part = `${count(searched)} of ${count(all)} records · ${size(readBytes)} read`;
+    const part = `${count(searched)} of ${plural(all, "record")} · ${size(readBytes)} read`;
     const action = pause
         ? el("button", { id: "search-on" }, "Search on")
         : el("button", { id: "search-stop" }, "Stop");
@@ -267,6 +296,7 @@ export function searchProgress(search, isHeld) {
             {},
             el("strong", { role: "status" }, state),
             muted(` · ${plural(rows.length + tail.found, "result")} in ${part}`),
+            scopeLine(search.query, ends),
             !search.isAsking && tailState(search, isHeld),
         ),
         !isDone && [bar(Number(searched) / Number(all)), action],

@@ -4,7 +4,7 @@ import { addressOf, addressWith } from "./address.js";
 import { get } from "./api.js";
 import { el } from "./dom.js";
 import { UNKNOWN, count, duration, plural, size } from "./format.js";
-import { clusterNotice, groupTable } from "./groups.js";
+import { clusterNotice, groupCount, groupTable, noGroups } from "./groups.js";
 import {
     PAGE_ROWS,
     barColumn,
@@ -17,6 +17,7 @@ import {
     kcatCommand,
     link,
     muted,
+    needsNotice,
     pager,
     searchBox,
     table,
@@ -28,6 +29,19 @@ export const FIRST_TOPIC_ADVICE = "With ./run or --auto-create-topics, the first
 
 const MAIN_SETTINGS =
     /^(cleanup\.policy|compression\.type|max\.message\.bytes|(retention|segment)\.(ms|bytes))$/;
+
+export function loadingNotice() {
+    const text = "Iggy may still be loading partitions, so some numbers of records and sizes are unknown.";
+    return el("p.notice", { "data-key": "loading" }, text);
+}
+
+/**
+ * The number includes records that compaction has removed.
+ * @param {string | null} records @param {string | null | undefined} policy
+ */
+function recordCount(records, policy) {
+    return [Number(records) > 0 && Boolean(policy?.includes("compact")) && muted("at most "), count(records)];
+}
 
 /** The limits by time and by size that delete records. @param {import("./api.js").TopicRow} row */
 function retentionText({ cleanup_policy: policy, retention_ms: ms, retention_bytes: bytes }) {
@@ -47,19 +61,25 @@ function retentionText({ cleanup_policy: policy, retention_ms: ms, retention_byt
  */
 export function topicList(title, advice, linkOf) {
     return async ({ search, sort, skip }) => {
-        const { topics } = await get("topics", { search, sort, skip, limit: PAGE_ROWS });
+        const { topics, gateways, needs } = await get("topics", { search, sort, skip, limit: PAGE_ROWS });
         const example = !topics.total && !search && (await kcatCommand("-P -t greetings", "echo hello"));
 
-        const none = () =>
-            example
-                ? empty("No topics to show", FIRST_TOPIC_ADVICE, command(example))
-                : empty("No topic matches", `No name contains “${search}”.`);
+        const none = () => {
+            if (!example) return empty("No topic matches", `No name contains “${search}”.`);
+            if (needs.topics) return empty("No topic that you may describe", "Other topics can exist.");
+            return empty("No topics to show", FIRST_TOPIC_ADVICE, command(example));
+        };
         const rows = () =>
             table(topics.items, (row) => row.name, [
                 { title: "Topic", style: "name", sort: "name", cell: (row) => linkOf(row.name) },
                 { title: "Partitions", style: "number.wide", cell: (row) => count(row.partitions) },
-                { title: "Groups", style: "number.wide", cell: (row) => count(row.groups) },
-                { title: "Records", style: "number", sort: "records", cell: (row) => count(row.records) },
+                { title: "Groups", style: "number.wide", cell: (row) => groupCount(row.groups, needs) },
+                {
+                    title: "Records",
+                    style: "number",
+                    sort: "records",
+                    cell: (row) => recordCount(row.records, row.cleanup_policy),
+                },
                 { title: "Size", style: "number", sort: "size", cell: (row) => size(row.size_bytes) },
                 barColumn(topics.items, (row) => row.size_bytes),
                 { title: "Cleanup", style: "wide", cell: (row) => row.cleanup_policy || UNKNOWN },
@@ -70,9 +90,12 @@ export function topicList(title, advice, linkOf) {
         return () => [
             heading(
                 title,
-                [plural(topics.total, "topic"), topics.total > 0 && advice],
+                [plural(topics.total, "topic"), needs.topics && " that you may describe", topics.total > 0 && advice],
                 searchBox("Search topics"),
             ),
+            clusterNotice(gateways),
+            needsNotice(needs, "topics", "groups", "cluster"),
+            topics.items.some((row) => row.records === null) && loadingNotice(),
             el("section.card", {}, topics.total ? [rows(), pager(topics)] : none()),
         ];
     };
@@ -91,7 +114,7 @@ function settingHint(name, value) {
 
 /** @param {Topic["settings"]} settings @param {boolean} showsAll */
 function settingsCard(settings, showsAll) {
-    if (!settings) return card("Settings", empty("Not allowed", "You may not read this topic's settings."));
+    if (!settings) return card("Settings", empty("Not allowed", "You need DescribeConfigs on the topic."));
 
     const ownFirst = settings
         .filter(({ name, is_default }) => showsAll || !is_default || MAIN_SETTINGS.test(name))
@@ -137,10 +160,10 @@ function partitionsCard({ name, partitions, may_read }) {
 }
 
 /** @param {Topic} topic */
-function readersCard({ name, groups, gateways }) {
+function readersCard({ name, groups, gateways, needs }) {
     if (!groups) return card("Read by", empty("Not known yet", "The server is reading the offsets."));
 
-    const none = empty("No consumer group", "A group appears here when it reads this topic.");
+    const none = noGroups(needs, empty("No consumer group", "A group appears here when it reads this topic."));
     const all = groups.next !== null && link(`All ${count(groups.total)}`, "groups", { topic: name });
     return card("Read by", [clusterNotice(gateways), groups.total ? groupTable(groups.items) : none], all);
 }
@@ -149,6 +172,7 @@ function readersCard({ name, groups, gateways }) {
 export async function topicView({ name, skip, settings }) {
     const topic = await get("topic", { name, skip, limit: PAGE_ROWS });
     const href = addressOf("records", { topic: name });
+    const policy = topic.settings?.find((setting) => setting.name === "cleanup.policy");
 
     return () => [
         heading(
@@ -159,11 +183,12 @@ export async function topicView({ name, skip, settings }) {
             ],
             topic.may_read && el("a.button.primary", { href }, "Show records"),
         ),
+        needsNotice(topic.needs, "groups", "cluster"),
         figures({
-            Records: count(topic.records),
+            Records: recordCount(topic.records, policy?.value),
             Size: size(topic.size_bytes),
             Partitions: count(topic.partitions.total),
-            Groups: count(topic.groups?.total),
+            Groups: groupCount(topic.groups?.total, topic.needs),
         }),
         el(
             "div.columns.uneven",

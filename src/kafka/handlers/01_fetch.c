@@ -17,6 +17,8 @@
  * - A repeated partition is answered once, by its last entry (D2-6).
  * - From v13 on, topics have ids (KIP-516).
  */
+#include <inttypes.h>
+
 #include "base/clock.h"
 #include "base/mem.h"
 #include "kafka/brokers.h"
@@ -175,8 +177,30 @@ static bool fetch_take(struct fetch *f) {
     return is_urgent;
 }
 
+/* NOT_LEADER_OR_FOLLOWER has many causes, and only this one is the client's to fix (D2-26). */
+static void fetch_explain(const struct fetch *f) {
+    struct request *r = f->request;
+    for (int32_t i = 0; i < f->targets_count; i++) {
+        const struct backend_read_part *part = f->targets[i].part;
+        if (!part || part->status != ST_UNAVAILABLE || part->beyond_count == 0)
+            continue;
+
+        r->failure.error = KERR_NOT_LEADER_OR_FOLLOWER;
+        r->failure.topic = part->topic.len >= 0
+                               ? part->topic
+                               : backend_topic_name(r->kafka->settings.backend, &part->id, &r->arena);
+        r->failure.cause = arena_printf(&r->arena,
+                                        "Offset %" PRId64 " is beyond the end of partition %" PRId32
+                                        ", which is %" PRId64 ". The client is asked to retry, because Iggy "
+                                        "may be catching up.",
+                                        part->offset, part->partition, part->offset - part->beyond_count);
+        return;
+    }
+}
+
 static void fetch_answer(struct fetch *f) {
     struct request *r = f->request;
+    fetch_explain(f);
     fetch_turn_end(request_fetch_turn(r), &f->read, f->first_part, fetch_in(r)->max_bytes);
     f->read.next_part = fetch_turn_next(request_fetch_turn(r), &f->read, f->first_part);
 

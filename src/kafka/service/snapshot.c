@@ -1,9 +1,12 @@
 #include "kafka/service/snapshot.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/be.h"
 #include "base/clock.h"
+#include "base/mem.h"
+#include "base/saturating.h"
 #include "base/search.h"
 #include "coordinator/subscription.h"
 #include "kafka/server.h"
@@ -12,7 +15,7 @@
 #include "kafka/topic_name.h"
 
 #define MEMORY_MAX  ((size_t)256 << 20)
-#define SNAPSHOT_MS ((int64_t)5000) /* with CHECK_MS below the 10 s that Prometheus waits */
+#define SNAPSHOT_MS ((int64_t)5000) /* with CHECK_MS and USAGE_MS below the 10 s that Prometheus waits */
 #define CHECK_MS    ((int64_t)2000)
 #define USAGE_MS    ((int64_t)2000) /* for the ends of partitions, after offsets that took all the time */
 
@@ -184,6 +187,51 @@ static void name_urgent_groups(struct kafka *k, struct snapshot *known, struct b
     call->urgent = names;
 }
 
+/* ---- the starts of partitions ---- */
+
+/* NULL: s has no such partition. */
+static const struct backend_topic_usage *topic_with(const struct snapshot *s, struct str topic,
+                                                    int32_t partition) {
+    const struct backend_topic_usage *t =
+        search_find(&topic, s->usage.topics, (size_t)s->usage.topics_count, sizeof *t, compare_str);
+    return t && partition >= 0 && partition < t->partitions_count ? t : NULL;
+}
+
+/* No record of the partition is before this offset. */
+static int64_t least_start(const struct backend_topic_usage *t, int32_t partition) {
+    return t->least_starts ? t->least_starts[partition] : t->partitions[partition].start;
+}
+
+/* Looks up the true start only where it decides about a loss. Without an answer, no loss is claimed. */
+static void confirm_starts(struct kafka *k, int64_t deadline_ms, struct snapshot *s) {
+    struct ask a = {.offsets = {.arena = &s->memory, .deadline_ms = deadline_ms}};
+    struct backend_offsets *call = &a.offsets;
+    int32_t room = 0;
+    for (int32_t g = 0; g < s->stored.groups_count; g++) {
+        for (int32_t i = 0; i < s->stored.offsets[g].parts_count; i++) {
+            const struct backend_committed_part *part = &s->stored.offsets[g].parts[i];
+            const struct backend_topic_usage *t = topic_with(s, part->topic, part->partition);
+            const int64_t start = t ? t->partitions[part->partition].start : 0;
+            if (part->offset < 0 || part->offset >= start || least_start(t, part->partition) == start ||
+                !MEM_RESERVE(call->parts, room, call->parts_count + 1))
+                continue;
+
+            t->least_starts[part->partition] = start; /* so other groups do not add the partition again */
+            call->parts[call->parts_count++] = (struct backend_offset_part){
+                .topic = part->topic, .partition = part->partition, .kind = OFFSET_EARLIEST};
+        }
+    }
+    if (call->parts_count > 0)
+        ask(k, &a, ask_offsets);
+
+    for (int32_t i = 0; i < call->parts_count; i++) {
+        const struct backend_offset_part *found = &call->parts[i];
+        const struct backend_topic_usage *t = topic_with(s, found->topic, found->partition);
+        t->least_starts[found->partition] = found->status ? 0 : MAX(found->offset, 0);
+    }
+    mem_free(call->parts);
+}
+
 /* ---- the snapshot ---- */
 
 /* Returns the deadline. */
@@ -200,6 +248,13 @@ static void take_usage(struct kafka *k, int64_t deadline_ms, struct snapshot *s)
     a.usage.deadline_ms = deadline_ms;
     ask(k, &a, ask_usage);
     s->usage = a.usage;
+}
+
+/* After take_groups, because a running group would seem to be beyond older ends. */
+static void take_bounds(struct kafka *k, int64_t deadline_ms, struct snapshot *s) {
+    take_usage(k, deadline_ms + USAGE_MS, s);
+    if (!s->usage.status && !s->stored.status)
+        confirm_starts(k, MIN(deadline_ms, clock_ms()) + USAGE_MS, s);
 }
 
 static void take_groups(struct kafka *k, int64_t deadline_ms, bool wants_assigned, struct snapshot *out) {
@@ -226,9 +281,9 @@ static void take_groups(struct kafka *k, int64_t deadline_ms, bool wants_assigne
 
 void snapshot_take(struct kafka *k, struct snapshot *out) {
     const int64_t deadline_ms = snapshot_init(out);
-    out->usage.all = true;
-    take_usage(k, deadline_ms, out);
     take_groups(k, deadline_ms, false, out);
+    out->usage.all = true;
+    take_bounds(k, deadline_ms, out);
 
     if (k->settings.backend->coordination && !out->stored.status) /* the others have no commit times */
         add_commit_ages(out);
@@ -290,7 +345,7 @@ enum status snapshot_take_groups(struct kafka *k, struct snapshot *out) {
     enum status st = name_read_topics(out);
     if (st)
         return st;
-    take_usage(k, deadline_ms + USAGE_MS, out);
+    take_bounds(k, deadline_ms, out);
     return out->usage.status;
 }
 
@@ -298,22 +353,30 @@ void snapshot_release(struct snapshot *s) {
     arena_release(&s->memory);
 }
 
-/* NULL: s has no such partition. */
-static const struct backend_partition_usage *partition_of(const struct snapshot *s, struct str topic,
-                                                          int32_t partition) {
-    const struct backend_topic_usage *t =
-        search_find(&topic, s->usage.topics, (size_t)s->usage.topics_count, sizeof *t, compare_str);
-    return t && partition >= 0 && partition < t->partitions_count ? &t->partitions[partition] : NULL;
+struct lag snapshot_lag(const struct snapshot *s, const struct backend_committed_part *part) {
+    const struct backend_topic_usage *t = topic_with(s, part->topic, part->partition);
+    if (!t || part->offset < 0)
+        return (struct lag){0};
+
+    const struct backend_partition_usage *p = &t->partitions[part->partition];
+    const int64_t least = MIN(least_start(t, part->partition), p->start);
+
+    /* The count of records limits the lag across gaps. A count of 0 with an earlier start is not final. */
+    const int64_t counted_from = p->start < p->end ? p->start : least;
+    return (struct lag){.records = MAX(p->end - MAX(part->offset, counted_from), 0),
+                        .lost = MAX(least - part->offset, 0),
+                        .beyond_count = part->offset > p->end};
 }
 
-int64_t snapshot_lag(const struct snapshot *s, const struct backend_committed_part *part) {
-    const struct backend_partition_usage *p = partition_of(s, part->topic, part->partition);
-    return p && part->offset >= 0 && p->end > part->offset ? p->end - part->offset : 0;
+void lag_add(struct lag *sum, struct lag more) {
+    sum->records = saturating_add(sum->records, (uint64_t)more.records);
+    sum->lost = saturating_add(sum->lost, (uint64_t)more.lost);
+    sum->beyond_count += more.beyond_count;
 }
 
 bool snapshot_is_empty(const struct snapshot *s, struct str topic, int32_t partition) {
-    const struct backend_partition_usage *p = partition_of(s, topic, partition);
-    return p && p->start == p->end;
+    const struct backend_topic_usage *t = topic_with(s, topic, partition);
+    return t && t->partitions[partition].start == t->partitions[partition].end;
 }
 
 const struct backend_committed *snapshot_offsets(const struct snapshot *s, struct str group) {

@@ -37,7 +37,7 @@ struct snapshot {
     int32_t ranked_count;
 };
 
-/* Blocks for about 5 s at most, so it must not run on a loop. The loops must run. */
+/* Blocks for about 7 s at most, so it must not run on a loop. The loops must run. */
 void snapshot_take(struct kafka *k, struct snapshot *out);
 
 /*
@@ -51,8 +51,16 @@ MUST_USE enum status snapshot_take_groups(struct kafka *k, struct snapshot *out)
 
 void snapshot_release(struct snapshot *s);
 
-/* Records after a committed offset; 0 if the partition does not exist any more. */
-int64_t snapshot_lag(const struct snapshot *s, const struct backend_committed_part *part);
+/* Where committed offsets stand in their partitions. */
+struct lag {
+    int64_t records;      /* from the offsets on, that are still stored */
+    int64_t lost;         /* from the offsets on, that have been deleted */
+    int64_t beyond_count; /* offsets beyond the end, which add no records */
+};
+
+/* All zero if the partition does not exist any more. */
+struct lag snapshot_lag(const struct snapshot *s, const struct backend_committed_part *part);
+void lag_add(struct lag *sum, struct lag more); /* saturates */
 
 /* Whether s shows that a partition has no records. Only then its lag is known without a committed offset. */
 bool snapshot_is_empty(const struct snapshot *s, struct str topic, int32_t partition);

@@ -155,11 +155,27 @@ static void write_groups(const struct usage_reader *r, const struct snapshot *s,
         metric_write(to, GATEWAY "groups", states[state], {"state", str_of(group_state_text(state))});
 }
 
-static void write_lag(const struct usage_reader *r, const struct snapshot *s, FILE *to) {
-    const char *name = GATEWAY "group_lag_records";
-    int64_t others = -1; /* -1: there are no others */
+static const struct lag_metric {
+    const char *name, *help;
+    size_t offset; /* of an int64_t in struct lag */
+    int64_t least; /* smaller values have no sample, apart from the sum "other" */
+} lag_metrics[] = {
+    {GATEWAY "group_lag_records", "Stored records from the committed offsets of a consumer group on.",
+     offsetof(struct lag, records), 0},
+    {GATEWAY "group_lost_records",
+     "Records that were deleted before the committed offsets of a consumer group reached them.",
+     offsetof(struct lag, lost), 1},
+    {GATEWAY "group_offsets_beyond_end",
+     "Committed offsets of a consumer group that are beyond the end of their partitions.",
+     offsetof(struct lag, beyond_count), 1},
+};
+
+static void write_lag(const struct usage_reader *r, const struct snapshot *s, const struct lag_metric *m,
+                      FILE *to) {
+    const char *name = m->name;
+    int64_t others = m->least - 1; /* -1: there are no others */
     int32_t samples_count = 0, groups_count = 0;
-    metric_begin(to, name, METRIC_GAUGE, "Records behind the committed offsets of a consumer group.");
+    metric_begin(to, name, METRIC_GAUGE, m->help);
     for (int32_t i = 0; i < s->ranked_count; i++) {
         const struct snapshot_group *g = s->ranked[i];
         const struct str group = g->name;
@@ -172,10 +188,12 @@ static void write_lag(const struct usage_reader *r, const struct snapshot *s, FI
         const struct backend_committed_part *end = part + offsets->parts_count;
         while (part < end) { /* the partitions of one topic follow each other */
             struct str topic = part->topic;
-            int64_t records = 0;
+            struct lag lag = {0};
             for (; part < end && str_equal(part->topic, topic); part++)
-                records = saturating_add(records, (uint64_t)snapshot_lag(s, part));
-            if (!sees_topic(r, topic))
+                lag_add(&lag, snapshot_lag(s, part));
+
+            const int64_t records = *(const int64_t *)(const void *)((const char *)&lag + m->offset);
+            if (records < m->least || !sees_topic(r, topic))
                 continue;
 
             if (group_has_label && has_label(topic, 0) && samples_count < LAG_SAMPLES_MAX) {
@@ -211,7 +229,7 @@ void kafka_write_usage(struct kafka *k, const struct snapshot *s, const struct a
         write_partitions(&r.usage, to);
     write_disk(&r.usage, to);
     write_groups(&r, s, to);
-    if (s->usage.status == ST_OK && s->stored.status == ST_OK)
-        write_lag(&r, s, to);
+    for (size_t i = 0; i < COUNT_OF(lag_metrics) && !s->usage.status && !s->stored.status; i++)
+        write_lag(&r, s, &lag_metrics[i], to);
     mem_free(r.usage.topics);
 }

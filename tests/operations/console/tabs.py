@@ -5,6 +5,7 @@ import json
 import os
 import re
 
+import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
@@ -14,6 +15,21 @@ SCREENSHOTS = os.environ.get("SCREENSHOTS")
 HEIGHT = 900 if SCREENSHOTS else 240  # painting a tall window costs CPU time
 
 MARKUP = """<img src=x onerror="window.injected=1"></td><b>&amp;'#?%41+"""
+
+APACHE = pytest.param("apache", marks=[pytest.mark.apache, pytest.mark.protocol_0_12])
+BACKENDS = ["embedded", pytest.param("0.12", marks=pytest.mark.release), APACHE]  # where the code is shared
+
+
+@contextlib.contextmanager
+def logged_in(tab, user, password):
+    """The next login dialog gets this user."""
+    tab.call("Fetch.enable", handleAuthRequests=True)
+    tab.logins.append((user, password))
+    try:
+        yield
+    finally:
+        tab.visit("about:blank")
+        tab.call("Fetch.disable")
 
 
 @contextlib.contextmanager
@@ -38,6 +54,10 @@ def produce(server, topic, records):
 
 def text(selector):
     return f"$({json.dumps(selector)})?.textContent"
+
+
+def shows(tab, selector, words):
+    tab.wait(f"!!{text(selector)}?.includes({json.dumps(words)})")
 
 
 def figure(title):

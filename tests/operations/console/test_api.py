@@ -105,11 +105,12 @@ def test_lag_is_exact_and_every_group_can_be_opened(api, kafka):
         committed = consumer.committed([TopicPartition("orders", n) for n in range(2)], 60)
     rows = api.get("group", id="billing")["partitions"]["items"]
     assert [row["committed"] for row in rows] == [str(one.offset) for one in committed]
-    assert [row["lag"] for row in rows] == ["11", "0"]
+    assert [(row["lag"], row["beyond_end"]) for row in rows] == [("11", 0), (None, 1)]
 
     groups = api.items("groups", topic="orders", sort="lag")
     assert [group["name"] for group in groups] == ["billing", *sorted(name[:255] for name in ODD_GROUPS)]
-    assert [api.get("group", id=group["id"])["lag"] for group in groups] == ["11", "1", "1", "1", "1"]
+    opened = [api.get("group", id=group["id"]) for group in groups]
+    assert [(group["lag"], group["lag_at_least"]) for group in opened] == [(None, "11")] + [("1", "1")] * 4
     assert api.get("overview")["greatest_lag"] == groups
 
 

@@ -327,6 +327,8 @@ def test_a_gateway_names_the_coordinator_of_a_group_and_shows_the_loss_of_iggy(t
         tab.wait(text("main") + f".includes('{gateways[owner].bootstrap}')")
         tab.open(other, "groups")
         tab.wait(text("main .notice") + ".includes('2 brokers')")
+        tab.open(other, "topics")
+        tab.wait(text("main .notice") + ".includes('2 brokers')")
 
         gateways.server.kill()
         tab.open(other)

@@ -18,6 +18,8 @@ CASES = {
     "RevocationListOutdated": {'tls_earliest_expiry_timestamp_seconds{kind="revocation_list"}': ("3600x30", "60x30")},
     "OAuthKeysExpire": {"oauth_keys_valid_seconds": ("82800x30", "0x30")},
     "GroupFallsBehind": {"group_lag_records": ("90000-1000x30", "20000x30")},
+    "GroupLostRecords": {"group_lost_records": ("_x27 5 5", "_x20 5x9")},
+    "GroupBeyondEnd": {"group_offsets_beyond_end": ("_x27 1 1", "_x20 1x9")},
     "DiskAlmostFull": {"disk_free_bytes": ("11x30", "9x30"), "disk_size_bytes": ("100x30",) * 2},
     "WritesFail": {"append_failures_total": ("5x25 0x4", "0x28 1 1")},
     "DamagedRecords": {"damaged_reads_total": ("0x30", "0+1x30")},

@@ -121,7 +121,11 @@ static enum status part_check(struct read_part *p, int64_t now_us) {
     /* The answer may have waited. But one without records says nothing about later writes. */
     p->end = p->claim.chunks.count > 0 ? read_part_end(p).reported
                                        : MAX(MAX(p->end, p->least_end), p->call->offset);
-    return ends_check(b->ends, t->metadata, p->call->partition, &reader);
+
+    const enum status st = ends_check(b->ends, t->metadata, p->call->partition, &reader);
+    if (st == ST_UNAVAILABLE)
+        p->call->beyond_count = MAX(p->call->offset - read_part_end(p).offset, 0);
+    return st;
 }
 
 /* ---- records ---- */
@@ -236,6 +240,7 @@ static void part_refuse_if_behind(struct read_part *p) {
 static void part_respond(struct read_part *p, enum status denied, int64_t topic_bytes, int64_t now_us) {
     struct backend_read_part *call = p->call;
     call->start_offset = -1;
+    call->beyond_count = 0;
     if (p->state == PART_LATE) {
         call->high_watermark = denied ? -1 : part_known_end(p, now_us);
         call->status = !denied && call->high_watermark < 0 ? ST_UNAVAILABLE : denied;
