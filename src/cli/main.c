@@ -1,6 +1,7 @@
 /*
  * The program behind "iggy-gateway-kafka import", which starts it with each option as --name=value. It is a
- * program of its own so that the server does not link librdkafka. Exit codes: as the server's.
+ * program of its own so that the server does not link librdkafka. Exit codes: as the server's,
+ * and EXIT_UNPROVEN.
  * The commands topics, groups, configs, acls, produce, consume and restore --topic start it with their name
  * and their arguments. An argument of local_broker.h can come first.
  */
@@ -16,6 +17,7 @@
 #include "cli/client/local_broker.h"
 #include "cli/client/option_values.h"
 #include "cli/import/job/job.h"
+#include "cli/import/repeated_option.h"
 #include "cli/records/records.h"
 #include "cli/restore/restore_tool.h"
 
@@ -59,13 +61,9 @@ static bool take_options(char **argv) {
            REFUSE("--follow, --verify, --verify-new, --dry-run and --translate exclude each other");
 }
 
-static bool compile_pattern(enum import_option option, const struct name_pattern **out) {
-    if (!options[option])
-        return true;
-
-    const char *name = option_names[option], *text = options[option];
+static bool compile_value(enum import_option option, const char *text, struct name_pattern *pattern) {
+    const char *name = option_names[option];
     const bool names_topics = option != OPTION_GROUPS && option != OPTION_EXCLUDE_GROUPS;
-    struct name_pattern *pattern = NEEDED_ARRAY(&arena, struct name_pattern, 1);
     const char *refusal =
         name_pattern_compile(&arena, text, names_topics ? PATTERN_POSIX_OR_LIST : PATTERN_POSIX, pattern);
     if (refusal)
@@ -77,8 +75,24 @@ static bool compile_pattern(enum import_option option, const struct name_pattern
             return REFUSE("%s is a regular expression: separate names with |", name);
         report_note("%s: a comma in this regular expression matches no topic; separate names with |", name);
     }
+    return true;
+}
 
-    *out = pattern;
+/* Each value of a repeated option can be a list, so it is translated before it is joined to the others. */
+static bool compile_pattern(enum import_option option, const struct name_pattern **out) {
+    char *rest = options[option] ? (char *)needed_text(&arena, options[option]).ptr : NULL;
+
+    for (const char *value; (value = strsep(&rest, (char[]){PATTERN_SEPARATOR, '\0'}));) {
+        struct name_pattern *pattern = NEEDED_ARRAY(&arena, struct name_pattern, 2);
+        if (!compile_value(option, value, pattern))
+            return false;
+
+        const char *joined =
+            *out ? needed((char *)arena_printf(&arena, "%s|%s", (*out)->text, pattern->text).ptr) : NULL;
+        if (joined && !compile_value(option, joined, ++pattern))
+            return false;
+        *out = pattern;
+    }
     return true;
 }
 

@@ -11,6 +11,7 @@
 #include "app/commands/restore_command.h"
 #include "app/commands/user_commands.h"
 #include "base/arena.h"
+#include "cli/import/repeated_option.h"
 #include "config/config_impl.h"
 
 static const struct app_command *const commands[] = {
@@ -110,7 +111,7 @@ static const char *repeated_value(const struct command_option *option, const cha
         return value;
 
     if (strcmp(option->value, "REGEX...") == 0)
-        return arena_printf(&arena, "%s|%s", earlier, value).ptr;
+        return arena_printf(&arena, "%s%c%s", earlier, PATTERN_SEPARATOR, value).ptr;
     if (strcmp(option->value, "NAME,...") == 0)
         return arena_printf(&arena, "%s,%s", earlier, value).ptr;
     return value;

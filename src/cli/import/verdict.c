@@ -142,15 +142,18 @@ static void add_last_line(char *text, const struct verdict_table *table, const s
         add(text, " It is not proven that this user sees all topics and groups.");
 }
 
+static int exit_code_of(enum import_mode mode, const struct verdict_totals *t) {
+    /* A single copy beside running applications always ends behind. */
+    const bool must_catch_up = mode == IMPORT_FOLLOW || mode == IMPORT_VERIFY;
+    if (has_failed(t) || (must_catch_up && t->has[ROW_BEHIND]) || (mode == IMPORT_VERIFY && t->is_restricted))
+        return 1;
+    return mode == IMPORT_VERIFY && t->is_unproven ? EXIT_UNPROVEN : 0;
+}
+
 struct import_verdict verdict_of(const struct verdict_table *table) {
     const struct verdict_totals t = totals_of(table);
-
-    /* A single copy beside running applications always ends behind. */
-    const bool must_catch_up = table->mode == IMPORT_FOLLOW || table->mode == IMPORT_VERIFY;
-    struct import_verdict v = {.word = word_of(table->mode, &t),
-                               .exit_code = has_failed(&t) || (must_catch_up && t.has[ROW_BEHIND]) ||
-                                            (table->mode == IMPORT_VERIFY && t.is_restricted),
-                               .lag = t.lag};
+    struct import_verdict v = {
+        .word = word_of(table->mode, &t), .exit_code = exit_code_of(table->mode, &t), .lag = t.lag};
     add_last_line(v.last_line, table, &t);
 
     add(v.status, "lag %s%" PRId64 ", %" PRId64 " records copied", has_failed(&t) ? "at least " : "", t.lag,

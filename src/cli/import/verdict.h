@@ -55,6 +55,7 @@ struct verdict_table {
 };
 
 #define VERDICT_TEXT_BYTES 1024
+#define EXIT_UNPROVEN      3 /* a comparison has found no difference, but the source may hide names */
 
 struct import_verdict {
     const char *word; /* static; for scripts */

@@ -60,13 +60,13 @@ TEST(only_a_comparison_fails_for_a_restricted_user) {
         CHECK_EQ(judge(mode, rows, 2).exit_code, mode == IMPORT_VERIFY);
 }
 
-TEST(an_unproven_list_stands_in_the_last_line_of_each_mode_and_is_no_failure) {
+TEST(an_unproven_list_stands_in_the_last_line_of_each_mode_and_has_its_own_code_in_a_comparison) {
     const struct verdict_row rows[] = {{.kind = ROW_TOPIC},
                                        {.kind = ROW_LIST, .state = ROW_UNKNOWN, .is_unproven = true}};
 
     for (enum import_mode mode = IMPORT_COPY; mode <= IMPORT_DRY_RUN; mode++) {
         const struct import_verdict v = judge(mode, rows, 2);
-        CHECK_EQ(v.exit_code, 0);
+        CHECK_EQ(v.exit_code, mode == IMPORT_VERIFY ? 3 : 0);
         CHECK(strstr(v.last_line, "It is not proven") && !strstr(v.last_line, "Equal"));
         CHECK_TEXT(v.word, mode == IMPORT_DRY_RUN ? "previewed" : "unproven");
     }

@@ -120,6 +120,19 @@ def test_repeated_exclusions_add_up(whole):
     assert list(whole.target.topics()) == whole.target.groups() == ["ab"]
 
 
+def test_repeated_selections_add_up_also_with_lists(whole):
+    for name in ("a", "b", "c", "d"):
+        fill(whole.source, name, numbered(1))
+        whole.source.commit(name, ("a", 0, 1))
+
+    selection = ["--topics=a, b", "--topics=c", "--groups=a", "--groups=b"]
+    whole.run(*selection)
+    assert (sorted(whole.target.topics()), whole.target.groups()) == (["a", "b", "c"], ["a", "b"])
+
+    write(whole.source, "a", numbered(1))
+    assert whole.report("--verify", *selection, code=1)["verdict"] == "behind"
+
+
 def test_the_forms_of_the_command_topics_work_and_a_group_keeps_its_comma(whole):
     for name in ("a", "b1", "bd"):
         fill(whole.source, name, numbered(3))

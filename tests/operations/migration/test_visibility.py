@@ -19,6 +19,7 @@ pytestmark = pytest.mark.release("upgrades", builds=["release", "asan"])
 DESCRIBE_ACLS = 29
 READS = ["allow mover read topic *", "allow mover describe_configs topic *", "allow mover describe group *"]
 RESTRICTED = "Not verified: the user is restricted"
+CODES = {"Not": 1, "not": 3}  # by the first word of a verdict
 LISTS = "allow mover describe cluster"
 
 SOURCES = {
@@ -61,7 +62,7 @@ def copied(request, moves, tmp_path_factory):
 
 
 def verify(move, verdict, *options, user="mover", **how):
-    output = move.run("--verify", *move.user("from", user), *options, code=int(verdict.startswith("Not ")), **how)
+    output = move.run("--verify", *move.user("from", user), *options, code=CODES.get(verdict.split()[0], 0), **how)
     assert verdict in output.splitlines()[-1], output
     return output
 
@@ -78,6 +79,7 @@ def test_a_super_user_needs_no_acl_for_the_proof(copied):
 @sources("kafka", "open-kafka")
 def test_a_kafka_without_acls_is_proven_by_a_newer_library_or_by_one_acl(copied):
     assert "add one ACL on an unused topic" in verify(copied, "not proven", user=ROOT_USER)
+    assert copied.report("--verify-new", *copied.user("from", ROOT_USER), code=3)["verdict"] == "unproven"
     verify(copied, "Equal", user=ROOT_USER, env=current_library())
 
     copied.source.set_acls("allow app read topic unused")
