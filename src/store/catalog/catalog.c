@@ -609,6 +609,7 @@ enum status catalog_topic_remove(struct catalog *c, struct topic_number topic) {
         "DELETE FROM consumer_groups WHERE stream_id = ? AND topic_id = ?",
         "DELETE FROM leftovers WHERE stream_id = ? AND topic_id = ?",
         "DELETE FROM topics WHERE stream_id = ? AND topic_id = ?",
+        "DELETE FROM meta WHERE " IS_SHRINK_KEY_SQL,
     };
     enum status st = catalog_begin(c, CHANGE_VITAL);
     for (size_t i = 0; !st && i < COUNT_OF(deletions); i++)
@@ -640,6 +641,10 @@ enum status catalog_topic_shrink(struct catalog *c, struct topic_number topic, i
     enum status st = catalog_begin(c, CHANGE_VITAL);
     if (!st)
         st = set_partitions_count(c, topic, after);
+    if (!st)
+        st = catalog_run(
+            c, "INSERT OR REPLACE INTO meta VALUES (" SHRINK_PREFIX_SQL " || ?3, hex(randomblob(8)))", "td",
+            topic, after);
     for (int32_t i = after; !st && i < before; i++)
         st = leftover_add(c, topic, i);
     return catalog_finish(c, st);

@@ -8,6 +8,13 @@
 #include "store/catalog/catalog.h"
 #include "store/catalog/catalog_files.h"
 
+/*
+ * In the table meta, before a number of partitions to which the topic (?1, ?2) was reduced. Each reduction stores
+ * a new random value, which shows that the later partitions of an earlier backup are not the present ones.
+ */
+#define SHRINK_PREFIX_SQL "printf('shrunk.%d.%d.', ?1, ?2)"
+#define IS_SHRINK_KEY_SQL "key BETWEEN " SHRINK_PREFIX_SQL " AND " SHRINK_PREFIX_SQL " || '~'"
+
 #define FORMER_USER_KEY "former_user." /* in the table meta, before a name */
 
 #define CATALOG_VERSION 9

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "base/search.h"
-#include "store/catalog/catalog_impl.h"
+#include "store/inspect/catalog_mend.h"
 #include "store/offsets/offsets_file.h"
 #include "store/restore_switch.h"
 #include "store/store_impl.h"
@@ -50,18 +50,14 @@ void backup_source_release(struct backup_source *b) {
     file_close(&b->dir_fd);
 }
 
-enum status backup_source_select(struct backup_source *b, const struct catalog_topic *topic,
-                                 const char *folder) {
-    sqlite3_stmt *q = NULL;
+enum status backup_source_select(struct backup_source *b, struct catalog *own,
+                                 const struct catalog_topic *topic, int32_t partition, const char *folder) {
+    bool is_same = false;
     leave_segment(b);
     partition_snapshot_release(&b->partition);
 
-    enum status st = catalog_query(b->catalog.catalog, &q,
-                                   "SELECT 1 FROM topics WHERE stream_id = ? AND topic_id = ? AND uuid = ?",
-                                   "tu", topic->number, &topic->id);
-    const bool has_topic = catalog_next(b->catalog.catalog, q, &st);
-    sqlite3_finalize(q);
-    if (!has_topic)
+    enum status st = catalog_has_same_partition(own, b->catalog.catalog, topic, partition, &is_same);
+    if (st || !is_same)
         return st;
 
     const int owner = setfsuid(geteuid());

@@ -23,8 +23,9 @@ struct backup_source {
 MUST_USE enum status backup_source_init(struct backup_source *b, const char *path, struct store_error *error);
 void backup_source_release(struct backup_source *b);
 
-/* Select the partition in `folder`, which is borrowed. It is empty unless the backup's topic has the same id. */
-MUST_USE enum status backup_source_select(struct backup_source *b, const struct catalog_topic *topic,
+/* Select the partition in `folder`, which is borrowed. It is empty unless catalog_has_same_partition. */
+MUST_USE enum status backup_source_select(struct backup_source *b, struct catalog *own,
+                                          const struct catalog_topic *topic, int32_t partition,
                                           const char *folder);
 
 /* As segment_salvage_read, for the selected partition. */

@@ -218,13 +218,48 @@ enum status catalog_adopt(struct catalog *c, struct topic_number topic, int32_t 
     return first_text(c, q, st, name_out);
 }
 
-static bool read_cluster_id(struct catalog *c, char out[CATALOG_NAME_BYTES]) {
+bool catalog_read_value(struct catalog *c, const char *key, char out[CATALOG_NAME_BYTES]) {
     sqlite3_stmt *q = NULL;
-    const enum status st = catalog_query(c, &q, "SELECT value FROM meta WHERE key = 'cluster.id'", "");
+    const enum status st = catalog_query(c, &q, "SELECT value FROM meta WHERE key = ?", "s", str_of(key));
     return !first_text(c, q, st, out) && out[0];
 }
 
+/* ST_EXISTS: the other catalog has the topic with the same id. */
+static enum status find_same_topic(void *other, const struct catalog_topic *topic) {
+    sqlite3_stmt *q = NULL;
+    enum status st =
+        catalog_query(other, &q, "SELECT 1 FROM topics WHERE stream_id = ? AND topic_id = ? AND uuid = ?",
+                      "tu", topic->number, &topic->id);
+    const bool is_shared = catalog_next(other, q, &st);
+    sqlite3_finalize(q);
+    return is_shared ? ST_EXISTS : st;
+}
+
+/* A start gives a new cluster id to a catalog that has lost its own, but the ids of its topics stay. */
 bool catalog_is_related(struct catalog *a, struct catalog *b) {
     char of_a[CATALOG_NAME_BYTES], of_b[CATALOG_NAME_BYTES];
-    return !read_cluster_id(a, of_a) || !read_cluster_id(b, of_b) || strcmp(of_a, of_b) == 0;
+    return !catalog_read_value(a, STORE_CLUSTER_ID_KEY, of_a) ||
+           !catalog_read_value(b, STORE_CLUSTER_ID_KEY, of_b) || strcmp(of_a, of_b) == 0 ||
+           catalog_each_topic(a, find_same_topic, b) == ST_EXISTS;
+}
+
+enum status catalog_has_same_partition(struct catalog *c, struct catalog *older,
+                                       const struct catalog_topic *topic, int32_t partition, bool *out) {
+    sqlite3_stmt *q = NULL;
+    enum status st = find_same_topic(older, topic);
+    bool is_same = st == ST_EXISTS;
+    if (is_same)
+        st = catalog_query(c, &q,
+                           "SELECT key, value FROM meta WHERE " IS_SHRINK_KEY_SQL
+                           " AND CAST(substr(key, length(" SHRINK_PREFIX_SQL ") + 1) AS INTEGER) <= ?3",
+                           "td", topic->number, partition);
+
+    while (is_same && catalog_next(c, q, &st)) {
+        char value[CATALOG_NAME_BYTES];
+        is_same = catalog_read_value(older, (const char *)sqlite3_column_text(q, 0), value) &&
+                  str_equal(str_of(value), catalog_column_str(q, 1));
+    }
+    sqlite3_finalize(q);
+    *out = is_same;
+    return st;
 }

@@ -32,6 +32,14 @@ MUST_USE enum status catalog_copy_topic(struct catalog *from, struct topic_numbe
 MUST_USE enum status catalog_adopt(struct catalog *c, struct topic_number topic, int32_t partitions_count,
                                    char name_out[CATALOG_NAME_BYTES]);
 
-/* False: both catalogs have a cluster id, and the ids differ. */
+/* A single value, cut to the room. False: it is empty or missing, or can't be read. */
+bool catalog_read_value(struct catalog *c, const char *key, char out[CATALOG_NAME_BYTES]);
+
+/* False: both catalogs have a cluster id, the ids differ, and they share no topic. */
 bool catalog_is_related(struct catalog *a, struct catalog *b);
+
+/* Whether `older` has this topic of c, and the partition has not been removed since. */
+MUST_USE enum status catalog_has_same_partition(struct catalog *c, struct catalog *older,
+                                                const struct catalog_topic *topic, int32_t partition,
+                                                bool *out);
 #endif

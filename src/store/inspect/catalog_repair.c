@@ -15,16 +15,37 @@
 
 /* ---- storing ---- */
 
-/* Among the originals, it names a catalog that was rebuilt without a backup, by its number of changes. The
- * first start after a repair changes the epoch. */
-static void mark_of(const struct folder_walk *w, char out[MARK_BYTES]) {
-    snprintf(out, MARK_BYTES, "rebuilt-catalog-%" PRId64 "-%" PRId64, w->catalog.found.changes_count,
+/*
+ * Among the originals, it names a catalog that was rebuilt with losses, by its number of changes. It holds
+ * catalog_rebuild.source_count. The first start after a repair changes the epoch.
+ */
+static void mark_of(const struct folder_walk *w, const struct catalog_snapshot *c, char out[MARK_BYTES]) {
+    snprintf(out, MARK_BYTES, "rebuilt-catalog-%" PRId64 "-%" PRId64, c->found.changes_count,
              (int64_t)w->run.epoch);
 }
 
+/* False: no repair has rebuilt this catalog with losses since the last start, or *st_out is an error. */
+static bool find_rebuild(const struct folder_walk *w, const struct catalog_snapshot *c,
+                         struct marked_originals *out, enum status *st_out) {
+    char mark[MARK_BYTES];
+    mark_of(w, c, mark);
+    const enum status st = repair_files_find(w->dir_fd, mark, out);
+    *st_out = st == ST_NOT_FOUND ? ST_OK : st;
+    return !st;
+}
+
+/* All at once and before the mark, so that an interrupted repair does not leave them in two directories. */
+static enum status keep_originals(const struct folder_walk *w) {
+    static const char *const names[] = {CATALOG_COPY_FILE, CATALOG_WITNESS_FILE, CATALOG_WAL_FILE,
+                                        CATALOG_FILE, CATALOG_SUM_FILE};
+    enum status st = ST_OK;
+    for (size_t i = 0; !st && !w->has_written_catalog && i < COUNT_OF(names); i++)
+        st = repair_files_keep(w->files, names[i]);
+    return st;
+}
+
 static enum status replace_file(const struct folder_walk *w, const char *name, struct file_image content) {
-    const enum status st = w->has_written_catalog ? ST_OK : repair_files_keep(w->files, name);
-    return st ? st : file_replace(w->dir_fd, name, &content, 1);
+    return file_replace(w->dir_fd, name, &content, 1);
 }
 
 /* The copy is written first. A repeated repair then has it, whatever became of the other files. */
@@ -33,9 +54,7 @@ static enum status write_catalog(struct folder_walk *w) {
     catalog_witness_encode(w->catalog.found.changes_count, witness);
     catalog_snapshot_sum(&w->catalog.image, sum);
 
-    enum status st = w->has_written_catalog ? ST_OK : repair_files_keep(w->files, CATALOG_COPY_FILE);
-    if (!st && w->files->has_gone_back)
-        st = repair_files_begin(w->files);
+    enum status st = w->files->has_gone_back ? repair_files_begin(w->files) : ST_OK;
     if (!st && w->repair->is_paused)
         st = file_make_empty(w->dir_fd, STORE_PAUSE_FILE);
     if (!st)
@@ -59,16 +78,20 @@ static enum status write_catalog(struct folder_walk *w) {
 /* Make c the walk's catalog, and that of the directory unless this is a plan. c may be the walk's present one. */
 static enum status take_catalog(struct folder_walk *w, struct catalog *c, int64_t changes_count) {
     struct catalog_snapshot sealed;
-    const enum status st = catalog_seal_as(c, changes_count, &sealed);
+    enum status st = catalog_seal_as(c, changes_count, &sealed);
     catalog_snapshot_release(&w->catalog);
     w->catalog = sealed;
     if (st || !w->files)
         return st;
 
+    const struct catalog_rebuild *r = &w->rebuild;
     char mark[MARK_BYTES];
-    mark_of(w, mark);
-    const enum status marked = w->awaits_backup ? repair_files_mark(w->files, mark) : ST_OK;
-    return marked ? marked : write_catalog(w);
+    mark_of(w, &w->catalog, mark);
+
+    st = keep_originals(w);
+    if (!st && r->is_open)
+        st = repair_files_mark(w->files, r->originals[0] ? r->originals : NULL, mark, r->source_count);
+    return st ? st : write_catalog(w);
 }
 
 /* ---- a corrupt catalog ---- */
@@ -145,10 +168,12 @@ static enum status take_inexact(struct folder_walk *w, const struct catalog_salv
     w->repair->is_paused = w->call->has_other_loss = true;
     walk_note(w, "rebuilt from what is left of it%s%s", s->older ? " and from " : "",
               s->older ? older_name : "");
-    w->awaits_backup = !w->source;
-    if (w->awaits_backup)
-        walk_note(w, "a repair --from a backup can still restore names, ids, users and ACLs, but only before "
-                     "the next start");
+    w->rebuild.is_open = true;
+    w->rebuild.source_count = s->older ? s->older->found.changes_count : 0;
+    walk_note(w,
+              "a repair --from a%s backup can still restore names, ids, users and ACLs, but only before "
+              "the next start",
+              s->older ? " newer" : "");
     if (s->broken_tables[0])
         walk_note(w, "lost: rows of the tables %s", s->broken_tables);
     walk_note(w, "lost: possibly changes of topics, settings, users, passwords and ACLs. Access may be wider "
@@ -163,10 +188,27 @@ static enum status take_inexact(struct folder_walk *w, const struct catalog_salv
     return st ? st : take_catalog(w, s->catalog, known_count + 1);
 }
 
+static enum status take_exact(struct folder_walk *w, const struct catalog_salvage *s, int64_t changes_count) {
+    walk_note(w, "rebuilt from rows that match its checksum; nothing is lost");
+    return take_catalog(w, s->catalog, changes_count);
+}
+
 /* The reason, without its advice. */
 static void report_catalog_fault(const struct folder_walk *w) {
     const char *reason = w->catalog.reason, *advice = strstr(reason, ". ");
     walk_report(w, CATALOG_FILE ": %.*s", (int)(advice ? (size_t)(advice - reason) : strlen(reason)), reason);
+}
+
+/* The copy or the backup, whichever is newer. NULL: there is neither. */
+static const struct catalog_snapshot *choose_older(const struct folder_walk *w,
+                                                   const struct catalog_salvage *s,
+                                                   const struct catalog_snapshot *copy) {
+    /* A backup with more changes than the witness has is from a server that went on with a copy. */
+    const struct catalog_snapshot *backup = w->source ? &w->source->catalog : NULL;
+    const bool is_backup_better =
+        backup && backup->found.changes_count > copy->found.changes_count &&
+        (s->witnessed_count < 0 || backup->found.changes_count <= s->witnessed_count);
+    return !copy->catalog || is_backup_better ? backup : copy;
 }
 
 static enum status take_salvaged(struct folder_walk *w, struct catalog_salvage *s,
@@ -175,12 +217,8 @@ static enum status take_salvaged(struct folder_walk *w, struct catalog_salvage *
         return store_refuse(&w->call->error, ST_INVALID, "%s/" CATALOG_FILE ": " CATALOG_NEWER_REASON,
                             w->call->data_dir);
 
-    /* A backup with more changes than the witness has is from a server that went on with a copy. */
-    const struct catalog_snapshot *backup = w->source ? &w->source->catalog : NULL;
-    const bool is_backup_better =
-        backup && backup->found.changes_count > copy->found.changes_count &&
-        (s->witnessed_count < 0 || backup->found.changes_count <= s->witnessed_count);
-    s->older = !copy->catalog || is_backup_better ? backup : copy;
+    s->older = choose_older(w, s, copy);
+    w->rebuild.is_from_backup = s->older && s->older != copy;
 
     enum status st = catalog_salvage_run(s);
     if (!st && !copy->catalog)
@@ -191,41 +229,31 @@ static enum status take_salvaged(struct folder_walk *w, struct catalog_salvage *
     report_catalog_fault(w);
     if (!s->is_exact)
         return take_inexact(w, s, s->older == copy ? CATALOG_COPY_FILE : "the backup", 0);
-    walk_note(w, "rebuilt from rows that match its checksum; nothing is lost");
-    return take_catalog(w, s->catalog, s->changes_count);
+    return take_exact(w, s, s->changes_count);
 }
 
-static enum status replace_catalog(struct folder_walk *w, const struct catalog_snapshot *copy) {
-    struct catalog_salvage s = {0};
-    enum status st = read_files(w, w->dir_fd, copy, &s);
-
-    if (!st && copy->catalog && copy->found.changes_count == s.witnessed_count) {
-        report_catalog_fault(w);
-        walk_note(w, "restored from " CATALOG_COPY_FILE ", which has all changes; nothing is lost");
-        st = take_catalog(w, copy->catalog, s.witnessed_count);
-    } else if (!st) {
-        st = take_salvaged(w, &s, copy);
-    }
-
-    catalog_close(s.catalog);
-    mem_free(s.image.bytes);
-    return st;
-}
-
-/* Repeats an earlier repair from its originals, now with the backup. Nothing has changed its result since. */
+/* Repeats an earlier repair from its originals, if the backup is newer than the source of that one. */
 static enum status rebuild_again(struct folder_walk *w, int originals_fd) {
     struct catalog_snapshot copy;
     const struct catalog_snapshot *backup = &w->source->catalog;
+    const int64_t earlier_count = w->catalog.found.changes_count;
     struct catalog_salvage s = {.older = backup};
-    const bool has_newer_copy = !catalog_copy_load(originals_fd, CATALOG_COPY_FILE, &copy) &&
-                                copy.found.changes_count >= backup->found.changes_count;
+    if (backup->found.changes_count <= w->rebuild.source_count)
+        return ST_OK;
 
-    enum status st = has_newer_copy ? ST_OK : read_files(w, originals_fd, &copy, &s);
-    if (!st && !has_newer_copy)
+    (void)catalog_copy_load(originals_fd, CATALOG_COPY_FILE, &copy); /* without one, the backup is better */
+    enum status st = read_files(w, originals_fd, &copy, &s);
+    const bool is_better = !st && choose_older(w, &s, &copy) == backup;
+    if (is_better)
         st = catalog_salvage_run(&s);
-    if (!st && !has_newer_copy) {
-        walk_report(w, CATALOG_FILE ": an earlier repair has rebuilt it without a backup");
-        st = take_inexact(w, &s, "the backup", w->catalog.found.changes_count);
+
+    if (!st && is_better) {
+        walk_report(w, CATALOG_FILE ": an earlier repair has rebuilt it %s",
+                    w->rebuild.source_count > 0 ? "from older rows than the backup has" : "without a backup");
+        w->rebuild.is_from_backup = true;
+        w->rebuild.is_open = false;
+        st = s.is_exact ? take_exact(w, &s, MAX(earlier_count + 1, s.changes_count))
+                        : take_inexact(w, &s, "the backup", earlier_count);
     }
 
     catalog_close(s.catalog);
@@ -234,17 +262,39 @@ static enum status rebuild_again(struct folder_walk *w, int originals_fd) {
     return st;
 }
 
-static enum status consult_backup(struct folder_walk *w) {
-    char mark[MARK_BYTES];
-    int originals_fd = -1;
-    mark_of(w, mark);
-    enum status st = repair_files_find(w->dir_fd, mark, &originals_fd);
-    if (st)
-        return st == ST_NOT_FOUND ? ST_OK : st;
+/* Nothing has changed the result of an earlier rebuild, as long as its mark is found. */
+static enum status continue_rebuild(struct folder_walk *w) {
+    struct marked_originals originals;
+    enum status st;
+    if (!find_rebuild(w, &w->catalog, &originals, &st))
+        return st;
 
-    st = rebuild_again(w, originals_fd);
-    file_close(&originals_fd);
+    w->rebuild = (struct catalog_rebuild){.is_open = true, .source_count = originals.number};
+    memcpy(w->rebuild.originals, originals.name, sizeof originals.name);
+    st = w->source ? rebuild_again(w, originals.fd) : ST_OK;
+    file_close(&originals.fd);
     return st;
+}
+
+static enum status replace_catalog(struct folder_walk *w, const struct catalog_snapshot *copy) {
+    struct catalog_salvage s = {0};
+    struct marked_originals originals = {.fd = -1};
+    enum status st = read_files(w, w->dir_fd, copy, &s);
+    const bool is_rebuilt = !st && copy->catalog && find_rebuild(w, copy, &originals, &st);
+    file_close(&originals.fd);
+
+    if (is_rebuilt || (!st && copy->catalog && copy->found.changes_count == s.witnessed_count)) {
+        report_catalog_fault(w);
+        walk_note(w, "restored from " CATALOG_COPY_FILE ", which %s",
+                  is_rebuilt ? "an earlier repair has rebuilt" : "has all changes; nothing is lost");
+        st = take_catalog(w, copy->catalog, copy->found.changes_count);
+    } else if (!st) {
+        st = take_salvaged(w, &s, copy);
+    }
+
+    catalog_close(s.catalog);
+    mem_free(s.image.bytes);
+    return !st && is_rebuilt ? continue_rebuild(w) : st;
 }
 
 enum status catalog_repair_run(struct folder_walk *w) {
@@ -263,8 +313,8 @@ enum status catalog_repair_run(struct folder_walk *w) {
 
     if (!st && found)
         st = replace_catalog(w, &copy);
-    else if (!st && w->source)
-        st = consult_backup(w);
+    else if (!st)
+        st = continue_rebuild(w);
     catalog_snapshot_release(&copy);
     return walk_failed(w, st, CATALOG_FILE);
 }

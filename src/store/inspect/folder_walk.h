@@ -20,6 +20,14 @@ struct walk_commit {
     const struct offset_owner *owner;
 };
 
+/* A catalog that a repair has rebuilt with losses, and that a newer backup could still improve. */
+struct catalog_rebuild {
+    bool is_open;
+    bool is_from_backup;                    /* by this repair */
+    int64_t source_count;                   /* the changes of the copy or backup that it has used; 0: none */
+    char originals[REPAIR_ORIGINALS_BYTES]; /* with the corrupt files; empty: those of this repair */
+};
+
 struct folder_walk {
     struct store_inspection *call;
     struct backup_target *target; /* of a backup; otherwise NULL */
@@ -33,10 +41,10 @@ struct folder_walk {
     struct stat owner;
     struct run_file run;
     bool was_interrupted;     /* an earlier repair */
-    bool awaits_backup;       /* this repair has rebuilt the catalog with losses, and without a backup */
     bool has_written_catalog; /* so its files are no originals */
     bool has_newer_segment;   /* than the catalog */
     struct catalog_snapshot catalog, later_catalog;
+    struct catalog_rebuild rebuild;
     struct backup_list list;
     struct journal_index journal;
     bool is_journal_damaged;

@@ -2,20 +2,24 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/file.h>
 #include <sys/fsuid.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/mem.h"
 #include "store/catalog/catalog_copy.h"
 #include "store/core/run_file.h"
 
-#define LOCK_FILE  "lock"
-#define PATH_BYTES 192
-#define COPY_BYTES ((size_t)64 * 1024)
+#define LOCK_FILE    "lock"
+#define PATH_BYTES   192
+#define NUMBER_BYTES 24
+#define COPY_BYTES   ((size_t)64 * 1024)
 
 /* ---- the lock and the owner ---- */
 
@@ -162,39 +166,60 @@ enum status repair_files_keep(const struct repair_files *f, const char *path) {
     return st ? st : sync_path(f->dir_fd, kept);
 }
 
-enum status repair_files_mark(const struct repair_files *f, const char *mark) {
-    char path[PATH_BYTES];
-    snprintf(path, sizeof path, "%s/%s", f->repair->originals, mark);
+enum status repair_files_mark(const struct repair_files *f, const char *originals, const char *mark,
+                              int64_t number) {
+    char text[NUMBER_BYTES];
+    const int len = snprintf(text, sizeof text, "%" PRId64 "\n", number);
+    int fd = -1;
 
     enum status st = sync_report(f);
     if (!st)
-        st = file_make_empty(f->dir_fd, path);
-    return st ? st : sync_path(f->dir_fd, path);
+        st = file_open(f->dir_fd, originals ? originals : f->repair->originals, O_RDONLY | O_DIRECTORY, &fd);
+    if (!st)
+        st = file_replace(fd, mark, &(struct file_image){(uint8_t *)text, (size_t)len}, 1);
+    file_close(&fd);
+    return st;
 }
 
-struct marked_originals {
+struct mark_search {
     const char *mark;
-    char latest[NAME_MAX + 1];
+    struct marked_originals latest;
 };
 
 /* The names have the time, so they sort by it. */
 static enum status consider_originals(void *search, int dir_fd, const char *name) {
-    struct marked_originals *s = search;
+    struct mark_search *s = search;
     char path[PATH_MAX];
     snprintf(path, sizeof path, "%s/%s", name, s->mark);
 
-    if (str_begins_with(str_of(name), STR("repair-")) && strcmp(name, s->latest) > 0 &&
-        file_exists(dir_fd, path))
-        snprintf(s->latest, sizeof s->latest, "%s", name);
+    if (str_begins_with(str_of(name), STR("repair-")) && strlen(name) < sizeof s->latest.name &&
+        strcmp(name, s->latest.name) > 0 && file_exists(dir_fd, path))
+        memcpy(s->latest.name, name, strlen(name) + 1);
     return ST_OK;
 }
 
-enum status repair_files_find(int dir_fd, const char *mark, int *fd_out) {
-    struct marked_originals search = {.mark = mark};
-    const enum status st = file_each_name(dir_fd, ".", consider_originals, &search);
-    if (st || !search.latest[0])
-        return st ? st : ST_NOT_FOUND;
-    return file_open(dir_fd, search.latest, O_RDONLY | O_DIRECTORY, fd_out);
+enum status repair_files_find(int dir_fd, const char *mark, struct marked_originals *out) {
+    struct mark_search search = {.mark = mark, .latest.fd = -1};
+    struct marked_originals *found = &search.latest;
+    struct file_image content = {0};
+    enum status st = file_each_name(dir_fd, ".", consider_originals, &search);
+    if (!st)
+        st = found->name[0] ? file_open(dir_fd, found->name, O_RDONLY | O_DIRECTORY, &found->fd)
+                            : ST_NOT_FOUND;
+    if (!st)
+        st = file_read_image(found->fd, mark, NUMBER_BYTES - 1, &content);
+
+    char text[NUMBER_BYTES] = "";
+    if (!st && content.len > 0)
+        memcpy(text, content.bytes, content.len);
+    found->number = strtoll(text, NULL, 10);
+    mem_free(content.bytes);
+
+    if (st)
+        file_close(&found->fd);
+    else
+        *out = *found;
+    return st;
 }
 
 /* ---- changes ---- */

@@ -42,11 +42,21 @@ MUST_USE enum status repair_files_replace(struct repair_files *f, const char *pa
 /* Move a file durably to the originals, if it exists. */
 MUST_USE enum status repair_files_set_aside(struct repair_files *f, const char *path);
 
-/* Leave an empty file among the originals, by which a later repair finds them. */
-MUST_USE enum status repair_files_mark(const struct repair_files *f, const char *mark);
+/*
+ * Leave a file with a number among the originals, by which a later repair finds them.
+ * originals: those of an earlier repair; NULL: those of this one.
+ */
+MUST_USE enum status repair_files_mark(const struct repair_files *f, const char *originals, const char *mark,
+                                       int64_t number);
 
-/* Open the latest directory of originals that has the mark. The caller closes *fd_out. ST_NOT_FOUND. */
-MUST_USE enum status repair_files_find(int dir_fd, const char *mark, int *fd_out);
+struct marked_originals {
+    char name[REPAIR_ORIGINALS_BYTES];
+    int fd;         /* of that directory; the caller closes it */
+    int64_t number; /* 0 if the mark is empty */
+};
+
+/* Find the latest directory of originals that has the mark. ST_NOT_FOUND. */
+MUST_USE enum status repair_files_find(int dir_fd, const char *mark, struct marked_originals *out);
 
 /* Add a file to the originals, if it exists. The caller must not change it in place. */
 MUST_USE enum status repair_files_keep(const struct repair_files *f, const char *path);

@@ -13,6 +13,7 @@
 #include <stdio.h>
 
 #include "store/catalog/catalog_witness.h"
+#include "store/inspect/catalog_mend.h"
 #include "store/inspect/catalog_repair.h"
 #include "store/inspect/folder_walk.h"
 #include "store/offsets.h"
@@ -189,6 +190,27 @@ static void walk_release(struct folder_walk *w) {
     mem_free(w->commits);
     file_close(&w->catalog_fd);
     file_close(&w->dir_fd);
+}
+
+enum status store_origin_read(const char *data_dir, struct store_origin *out) {
+    struct catalog_snapshot catalog = {0};
+    struct store_origin origin = {0};
+    int dir_fd = -1;
+    enum status st = file_open(AT_FDCWD, data_dir, O_RDONLY | O_DIRECTORY, &dir_fd);
+    if (!st)
+        st = catalog_snapshot_take(dir_fd, false, &catalog);
+    if (!st)
+        st = file_written_ms(dir_fd, file_exists(dir_fd, BACKUP_LIST_FILE) ? BACKUP_LIST_FILE : CATALOG_FILE,
+                             &origin.written_wall_ms);
+
+    if (!st && !catalog_read_value(catalog.catalog, STORE_CONFIGURED_ID_KEY, origin.cluster_id))
+        catalog_read_value(catalog.catalog, STORE_CLUSTER_ID_KEY, origin.cluster_id);
+    if (!st)
+        *out = origin;
+
+    catalog_snapshot_release(&catalog);
+    file_close(&dir_fd);
+    return st;
 }
 
 enum status store_verify(struct store_inspection *call) {

@@ -10,7 +10,8 @@
 
 #include "store/store.h"
 
-#define STORE_GAP_BYTES 61 /* of a Kafka batch without records */
+#define STORE_GAP_BYTES        61 /* of a Kafka batch without records */
+#define REPAIR_ORIGINALS_BYTES 40
 
 struct acl;
 struct store_user;
@@ -51,6 +52,20 @@ struct store_inspection {
     struct store_error error; /* after any status but ST_OK */
 };
 
+/* Values in the catalog. The second is the setting CLUSTER_ID of the last start, or empty, and hides the first. */
+#define STORE_CLUSTER_ID_KEY    "cluster.id"
+#define STORE_CONFIGURED_ID_KEY "cluster.id.configured"
+
+/* Where a backup or a data directory is from. */
+struct store_origin {
+    char cluster_id[256]; /* that clients have seen, cut to the room; empty: not stored */
+    int64_t
+        written_wall_ms; /* of the files: the end of a backup, or the last stop or change of the catalog */
+};
+
+/* A server may be using the directory. ST_CORRUPT; ST_AGAIN: it changes too often; others as file_status. */
+MUST_USE enum status store_origin_read(const char *data_dir, struct store_origin *out);
+
 /* Check all files. ST_OK also with damaged_count > 0; another status means that the check is incomplete. */
 MUST_USE enum status store_verify(struct store_inspection *call);
 
@@ -72,8 +87,9 @@ struct store_repair {
     bool (*accepts_acl)(const struct acl *acl);
 
     /* Results; the caller zeroes them. */
-    char originals[40]; /* the directory with the replaced files, below the data directory; empty: none */
-    bool is_paused;     /* STORE_PAUSE_FILE exists, or would */
+    char originals
+        [REPAIR_ORIGINALS_BYTES]; /* the directory with the replaced files, below the data directory; empty: none */
+    bool is_paused;               /* STORE_PAUSE_FILE exists, or would */
 };
 
 /*

@@ -199,7 +199,7 @@ static enum status salvage_commits(struct folder_walk *w, struct offsets_file *f
         walk_note(w, "all commits are valid");
 
     if (!st && has_loss && w->files)
-        st = repair_files_mark(w->files, LOST_COMMITS_MARK);
+        st = repair_files_mark(w->files, NULL, LOST_COMMITS_MARK, 0);
     salvage_release(&r);
     return st;
 }
@@ -289,13 +289,13 @@ static enum status restore_after_repair(struct folder_walk *w, int originals_fd)
 }
 
 static enum status consult_backup(struct folder_walk *w) {
-    int originals_fd = -1;
-    enum status st = repair_files_find(w->dir_fd, LOST_COMMITS_MARK, &originals_fd);
+    struct marked_originals originals;
+    enum status st = repair_files_find(w->dir_fd, LOST_COMMITS_MARK, &originals);
     if (st)
         return st == ST_NOT_FOUND ? ST_OK : st;
 
-    st = restore_after_repair(w, originals_fd);
-    file_close(&originals_fd);
+    st = restore_after_repair(w, originals.fd);
+    file_close(&originals.fd);
     return st;
 }
 

@@ -344,7 +344,9 @@ static enum status walk_segment(struct partition_walk *p, struct snapshot_segmen
 enum status walk_partition(struct folder_walk *w) {
     const int32_t segments_max = w->call->files_max - JOURNAL_FILES_MAX;
     const int64_t bytes_before = w->call->log_bytes;
-    enum status st = w->source ? backup_source_select(w->source, w->topic, w->folder) : ST_OK;
+    enum status st =
+        w->source ? backup_source_select(w->source, w->catalog.catalog, w->topic, w->partition, w->folder)
+                  : ST_OK;
 
     for (int i = 0; i == 0 ? !st : st == ST_AGAIN && i < ATTEMPTS_MAX && !w->repair; i++) {
         struct partition_walk p = {

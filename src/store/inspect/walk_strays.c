@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "store/catalog/catalog_copy.h"
 #include "store/inspect/catalog_mend.h"
@@ -47,19 +48,31 @@ static void report_listed(const struct folder_walk *w, struct listed_file *file)
 /* Where an extra segment lies among the listed ones of its partition. */
 struct listed_neighbours {
     bool has_earlier, has_later;
+    int64_t last_base; /* of the listed segments; -1: there is none */
+
+    /* The other extra segments. */
+    bool has_earlier_extra;
+    int64_t next_extra; /* INT64_MAX: none */
 };
 
 static struct listed_neighbours neighbours_of(const struct folder_walk *w,
                                               const struct partition_file *segment) {
     char prefix[WALK_FOLDER_BYTES + 1];
     const int len = snprintf(prefix, sizeof prefix, "%s/", w->folder);
-    struct listed_neighbours found = {0};
+    struct listed_neighbours found = {.last_base = -1, .next_extra = INT64_MAX};
 
     for (struct listed_file *f = backup_list_next(&w->list, prefix, NULL); f;
          f = backup_list_next(&w->list, prefix, f)) {
-        const int64_t base = f->fault == LISTED_EXTRA ? -1 : file_name_offset(f->path + len, SEGMENT_LOG);
-        found.has_earlier |= base >= 0 && base < segment->name.offset;
-        found.has_later |= base > segment->name.offset;
+        const int64_t base = file_name_offset(f->path + len, SEGMENT_LOG);
+        const bool is_earlier = base >= 0 && base<segment->name.offset, is_later = base> segment->name.offset;
+        if (f->fault == LISTED_EXTRA) {
+            found.has_earlier_extra |= is_earlier;
+            found.next_extra = is_later ? MIN(found.next_extra, base) : found.next_extra;
+        } else {
+            found.has_earlier |= is_earlier;
+            found.has_later |= is_later;
+            found.last_base = MAX(found.last_base, base);
+        }
     }
     return found;
 }
@@ -82,26 +95,41 @@ static enum status keep_newer(struct folder_walk *w, struct listed_file *file) {
     return st ? st : catalog_copy_retire(w->dir_fd);
 }
 
-/* The records that a segment has beyond the backup that was copied over its directory. Its index may lag. */
+/* The end of a segment by its index, which may lag. */
+static struct index_point indexed_end(const struct folder_walk *w, int64_t base) {
+    char path[PARTITION_PATH_BYTES];
+    struct index_marks marks = {0};
+    file_name_path(w->folder, (struct file_name){.kind = SEGMENT_INDEX, .offset = base}, path);
+
+    const bool has_end = !index_load(w->dir_fd, path, base, NULL, &marks) && marks.written.offset > base;
+    return has_end ? marks.written : (struct index_point){.offset = base};
+}
+
+/*
+ * The offsets beyond a backup that was copied over the directory, up to the end of this extra segment. The copy
+ * has also cut the backup's last segment back, so the loss begins at its end, and has no gaps.
+ */
 static void note_newer_records(const struct folder_walk *w, const struct partition_file *segment,
                                int64_t size_bytes) {
-    char path[PARTITION_PATH_BYTES], name[CATALOG_NAME_BYTES];
-    struct index_marks marks = {0};
+    char name[CATALOG_NAME_BYTES];
     const int64_t base = segment->name.offset;
-    file_name_path(w->folder, (struct file_name){.kind = SEGMENT_INDEX, .offset = base}, path);
+    const struct listed_neighbours around = neighbours_of(w, segment);
+    const int64_t kept_end = around.last_base >= 0 ? indexed_end(w, around.last_base).offset : 0;
+    const struct index_point end = indexed_end(w, base);
+
+    const bool is_last = around.next_extra == INT64_MAX;
+    const int64_t first = around.has_earlier_extra ? MAX(base, kept_end) : kept_end;
+    const int64_t next = is_last ? end.offset : around.next_extra;
+
     catalog_snapshot_topic_name(&w->catalog, segment->topic, name, sizeof name);
-
     const char *topic = name[0] ? name : "(newer than the backup)";
-    if (index_load(w->dir_fd, path, base, NULL, &marks) || marks.written.offset <= base)
-        marks.written = (struct index_point){.offset = base};
-
-    if (marks.written.offset > base)
-        walk_note(w, "lost: offsets %" PRId64 " to %" PRId64 " of topic %s, partition %d", base,
-                  marks.written.offset - 1, topic, segment->partition);
-    if (marks.written.position < size_bytes)
-        walk_note(w, "lost: any offsets from %" PRId64 " on, of topic %s, partition %d", marks.written.offset,
+    if (next > first)
+        walk_note(w, "lost: offsets %" PRId64 " to %" PRId64 " of topic %s, partition %d", first, next - 1,
                   topic, segment->partition);
-    w->call->lost_count += marks.written.offset - base;
+    if (is_last && end.position < size_bytes)
+        walk_note(w, "lost: any offsets from %" PRId64 " on, of topic %s, partition %d", MAX(next, first),
+                  topic, segment->partition);
+    w->call->lost_count += MAX(next - first, 0);
 }
 
 static enum status leave_out_extra(struct folder_walk *w, struct listed_file *file,
@@ -112,7 +140,7 @@ static enum status leave_out_extra(struct folder_walk *w, struct listed_file *fi
               w->list.is_of_backup
                   ? "left out: the directory gets the state of the backup that was copied over it"
                   : "left out: the server had deleted or replaced this segment");
-    if (segment && w->list.is_of_backup && file->found_bytes > 0)
+    if (segment && w->list.is_of_backup)
         note_newer_records(w, segment, file->found_bytes);
 
     w->call->has_other_loss |= w->list.is_of_backup;
@@ -205,6 +233,23 @@ struct unknown_search {
     struct catalog_adoption adoption;
 };
 
+/* An earlier repair may have brought the segment back from an older backup, together with its topic. */
+static enum status leave_out_if_deleted(struct folder_walk *w, const char *path,
+                                        const struct partition_file *place, bool *is_deleted_out) {
+    bool is_known = true;
+    enum status st = ST_OK;
+    if (w->rebuild.is_from_backup)
+        st = catalog_has_directory(w->catalog.catalog, place->topic, place->partition, &is_known);
+    if (!st && !is_known)
+        st = catalog_has_deleted(w->source->catalog.catalog, place->topic, is_deleted_out);
+    if (st || !*is_deleted_out)
+        return st;
+
+    walk_report(w, "%s: the topic was deleted before the backup", path);
+    walk_note(w, "left out: the segment is set aside");
+    return segment_repair_set_aside(w, place->name.offset);
+}
+
 static enum status check_known(void *search, const char *path, int64_t size_bytes) {
     struct unknown_search *s = search;
     struct folder_walk *w = s->walk;
@@ -213,12 +258,17 @@ static enum status check_known(void *search, const char *path, int64_t size_byte
     if (size_bytes == 0 || (listed && listed->is_set_aside) || !read_path(w, path, &place) ||
         strcmp(w->folder, s->last_folder) == 0)
         return ST_OK;
+
+    bool is_deleted = false;
+    enum status st = leave_out_if_deleted(w, path, &place, &is_deleted);
+    if (st || is_deleted)
+        return st;
     memcpy(s->last_folder, w->folder, sizeof w->folder);
 
     /* A server may have created the partition meanwhile, and even deleted it again. */
     bool is_known = false;
     struct catalog *latest = w->later_catalog.catalog ? w->later_catalog.catalog : w->catalog.catalog;
-    enum status st = catalog_has_directory(latest, place.topic, place.partition, &is_known);
+    st = catalog_has_directory(latest, place.topic, place.partition, &is_known);
     if (!st && !is_known && !w->repair) {
         st = walk_take_catalog(w, &w->later_catalog);
         if (!st)

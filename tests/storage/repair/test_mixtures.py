@@ -10,6 +10,7 @@ from tests.storage.repair.directories import (
     RECORDS,
     delete_records,
     missing,
+    offsets_in,
     place,
     refusal,
     repair,
@@ -96,13 +97,14 @@ def test_records_that_were_deleted_between_two_passes_do_not_return(data, tmp_pa
 
 def test_a_backup_that_was_copied_over_later_segments_is_refused(samples, data):
     with server_on(data) as server, connect(server) as conn:
-        write_batches(conn, RECORDS, 10)
+        write_batches(conn, RECORDS, 20)
         delete_records(conn, 5)
         assert mktopic(conn, "newer") == 0
     shutil.copytree(samples / "backup", data, dirs_exist_ok=True)
     assert "from another copy" in refusal(data)
 
-    assert "lost: offsets 300 to 349 of topic t, partition 0" in repair(data)
+    report = repair(data)
+    assert offsets_in(report) == set(range(RECORDS, 450)) and "Lost offsets: 200," in report
     with server_on(data) as server:
         assert served(server) == (set(range(RECORDS)), RECORDS)
 
@@ -118,7 +120,7 @@ def test_a_lagging_index_does_not_understate_the_loss_under_a_backup(samples, da
     shutil.copytree(samples / "backup", data, dirs_exist_ok=True)
 
     report = repair(data)
-    assert "lost: offsets 300 to 319 of topic t" in report and "lost: any offsets from 320 on, of topic t" in report
+    assert "lost: offsets 250 to 319 of topic t" in report and "lost: any offsets from 320 on, of topic t" in report
 
 
 def run_until_listed(data):
