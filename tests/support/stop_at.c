@@ -2,6 +2,7 @@
  * A library for LD_PRELOAD: the process stops itself with SIGSTOP at one step, so that a test can kill it there.
  *
  * STOP_AT="KEY N": after the second program has sent the Nth Kafka request with this API key, without TLS.
+ * STOP_AT="KEY N FIRST": the same, but counting from a request with the key FIRST.
  * STOP_AT="-1 N": at its Nth call of sync_file_range, as in the copy of a segment.
  */
 #define _GNU_SOURCE
@@ -10,6 +11,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,8 +21,15 @@
 
 static void pass(long key) {
     static _Atomic long count;
+    static _Atomic bool has_begun;
     char *rest = getenv("STOP_AT");
-    if (rest && strtol(rest, &rest, 10) == key && ++count == strtol(rest, NULL, 10))
+    if (!rest)
+        return;
+
+    const long wanted = strtol(rest, &rest, 10), number = strtol(rest, &rest, 10);
+    if (!*rest || strtol(rest, NULL, 10) == key)
+        has_begun = true;
+    if (has_begun && wanted == key && ++count == number)
         raise(SIGSTOP);
 }
 

@@ -55,18 +55,21 @@ static enum status write_gap(int64_t offset, int32_t count, uint8_t out[STORE_GA
     return st;
 }
 
-int inspection_prepare(const struct config *config, const struct invocation *call, struct progress_line *line,
-                       struct store_inspection *out) {
-    *out = (struct store_inspection){
-        .data_dir = config->data_dir,
+struct store_inspection inspection_of(const char *data_dir, struct progress_line *line) {
+    signal(SIGXFSZ, SIG_IGN); /* the write then fails as on a full disk */
+    return (struct store_inspection){
+        .data_dir = data_dir,
         .files_max = allow_open_segments(),
         .user = line,
         .progress = show_progress,
         .damage = show_damage,
         .write_gap = write_gap,
     };
-    signal(SIGXFSZ, SIG_IGN); /* the write then fails as on a full disk */
+}
 
+int inspection_prepare(const struct config *config, const struct invocation *call, struct progress_line *line,
+                       struct store_inspection *out) {
+    *out = inspection_of(config->data_dir, line);
     if (config->backend != BACKEND_EMBEDDED)
         return commands_fail(EXIT_USAGE, "%s is for the data folder of BACKEND=embedded. %s",
                              call->command->name,

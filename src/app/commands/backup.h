@@ -10,6 +10,9 @@
 
 extern const struct app_command backup_command, verify_command;
 
+/* The arguments for any directory; the result borrows both. */
+struct store_inspection inspection_of(const char *data_dir, struct progress_line *line);
+
 /* Fill in the arguments for the configured directory; *out borrows the line. Returns 0, or an exit code. */
 int inspection_prepare(const struct config *config, const struct invocation *call, struct progress_line *line,
                        struct store_inspection *out);

@@ -14,8 +14,10 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "base/random.h"
+#include "cli/restore/restore_files.h"
 #include "net/listener.h"
 #include "store/core/file.h"
+#include "store/inspect/store_inspect.h"
 #include "store/store_users.h"
 #include "users/users.h"
 
@@ -72,7 +74,8 @@ static enum status replace_users(struct store *store, const char *password) {
     return st;
 }
 
-static bool prepare_copy(const char *data_dir, const char *password) {
+static bool prepare_copy(struct private_data data, const char *password) {
+    const char *data_dir = data.data_dir;
     const struct store_settings settings = {.data_dir = data_dir, .catalog_only = true};
     char pause[TEXT_BYTES];
     struct store_error error;
@@ -81,6 +84,8 @@ static bool prepare_copy(const char *data_dir, const char *password) {
         return commands_fail(false, "%s", error.text);
 
     enum status st = replace_users(store, password);
+    if (!st && data.cluster_id[0])
+        st = store_value_set(store, STORE_CLUSTER_ID_KEY, data.cluster_id);
     store_close(store);
 
     snprintf(pause, sizeof pause, "%s/" STORE_PAUSE_FILE, data_dir);
@@ -105,7 +110,6 @@ static int serve(const struct config *main, const char *data_dir, int port) {
     snprintf(texts[4], TEXT_BYTES, "--max-frame-size=%" PRId64, main->max_frame_size);
     snprintf(texts[5], TEXT_BYTES, "--memory-budget=%" PRId64, main->memory_budget);
 
-    /* With the backup's own cluster id, the import would take both brokers for one. */
     char *argv[] = {"iggy-gateway-kafka",
                     texts[0],
                     texts[1],
@@ -119,7 +123,6 @@ static int serve(const struct config *main, const char *data_dir, int port) {
                     "--iggy-listen-addr=off",
                     "--http-addr=off",
                     "--threads=1",
-                    "--cluster-id=backup-for-restore",
                     "--offsets-retention-minutes=2147483647",
                     "--group-max-groups=1000000",
                     NULL};
@@ -146,18 +149,18 @@ static void print_log(const struct private_broker *b) {
     mem_free(log.bytes);
 }
 
-static enum status write_client_file(int dir_fd, const char *name, int port, const char *password) {
+static enum status write_client_file(int dir_fd, int port, const char *password) {
     char text[256];
     const int len = snprintf(text, sizeof text,
                              "bootstrap.servers=127.0.0.1:%d\nsecurity.protocol=SASL_PLAINTEXT\n"
                              "sasl.mechanism=PLAIN\nsasl.username=" USER_NAME "\nsasl.password=%s\n",
                              port, password);
     assert(len < (int)sizeof text);
-    return file_replace(dir_fd, name, &(struct file_image){(uint8_t *)text, (size_t)len}, 1);
+    return file_replace(dir_fd, RESTORE_CLIENT_FILE, &(struct file_image){(uint8_t *)text, (size_t)len}, 1);
 }
 
-bool private_broker_start(struct private_broker *b, const struct config *config, const char *data_dir,
-                          int dir_fd, const char *client_file) {
+bool private_broker_start(struct private_broker *b, const struct config *config, struct private_data data,
+                          int dir_fd) {
     uint64_t secret[2];
     char password[USERS_PASSWORD_BYTES], byte;
     int port_fd = -1, log_fd = -1, port = 0, ready[2] = {-1, -1};
@@ -165,8 +168,7 @@ bool private_broker_start(struct private_broker *b, const struct config *config,
     random_fill(secret, sizeof secret);
     snprintf(password, sizeof password, "%016" PRIx64 "%016" PRIx64, secret[0], secret[1]);
 
-    if (!listener_reserve("127.0.0.1:0", &port_fd, &port) &&
-        !write_client_file(dir_fd, client_file, port, password) &&
+    if (!listener_reserve("127.0.0.1:0", &port_fd, &port) && !write_client_file(dir_fd, port, password) &&
         !file_open(dir_fd, LOG_FILE, O_WRONLY | O_CREAT, &log_fd) && pipe2(ready, O_CLOEXEC) == 0)
         b->pid = process_fork_bound();
     else
@@ -174,13 +176,16 @@ bool private_broker_start(struct private_broker *b, const struct config *config,
 
     if (b->pid == 0) {
         /* Ctrl-C is for the client, which still needs this broker for its last steps. */
+        sigset_t none;
+        sigemptyset(&none);
+        sigprocmask(SIG_SETMASK, &none, NULL);
         (void)setsid();
         dup2(log_fd, STDERR_FILENO);
         ready_fd = ready[1];
-        _exit(prepare_copy(data_dir, password) ? serve(config, data_dir, port) : EXIT_FAILURE);
+        _exit(prepare_copy(data, password) ? serve(config, data.data_dir, port) : EXIT_FAILURE);
     }
     if (b->pid < 0)
-        commands_fail(0, "no broker for the backup can be started: %s", strerror(errno));
+        commands_fail(0, "no private broker can be started: %s", strerror(errno));
 
     file_close(&ready[1]);
     const bool is_ready = b->pid > 0 && read(ready[0], &byte, 1) == 1;
@@ -200,6 +205,17 @@ bool private_broker_has_ended(struct private_broker *b) {
     b->pid = 0;
     print_log(b);
     return true;
+}
+
+bool private_broker_shut_down(struct private_broker *b) {
+    int status = -1;
+    if (b->pid > 0 && kill(b->pid, SIGTERM) == 0)
+        waitpid(b->pid, &status, 0);
+
+    b->pid = 0;
+    if (status != 0)
+        print_log(b);
+    return status == 0;
 }
 
 void private_broker_stop(struct private_broker *b) {

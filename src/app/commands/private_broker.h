@@ -1,5 +1,5 @@
 /*
- * A broker in a child process, which serves a temporary copy of a data directory to its parent alone: on a
+ * A broker in a child process, which serves a temporary data directory to its parent alone: on a
  * loopback port, to one user with a random password. It deletes no record, and dies with its parent.
  * Main thread, before there are others.
  */
@@ -15,18 +15,25 @@ struct private_broker {
     int dir_fd; /* borrowed */
 };
 
+/* Texts are borrowed. */
+struct private_data {
+    const char *data_dir;   /* its users are replaced. It is created if it is missing */
+    const char *cluster_id; /* that the directory stores from now on; may be empty */
+};
+
 /*
  * Returns when the broker accepts clients. False: the cause has been printed.
- * config       the main broker's; only what affects reading is taken from it
- * data_dir     the copy; its users are replaced
- * dir_fd       a private directory, for the broker's log and the client file
- * client_file  gets the properties with which a client connects
+ * config  the main broker's; only its stream and its limits are taken from it
+ * dir_fd  a private directory, for the broker's log and RESTORE_CLIENT_FILE
  */
 MUST_USE bool private_broker_start(struct private_broker *b, const struct config *config,
-                                   const char *data_dir, int dir_fd, const char *client_file);
+                                   struct private_data data, int dir_fd);
 
 /* Whether the broker has ended by itself. Then its log has been printed. */
 bool private_broker_has_ended(struct private_broker *b);
+
+/* Lets the broker sync its files and end. False: it has failed, and its log has been printed. */
+MUST_USE bool private_broker_shut_down(struct private_broker *b);
 
 /* Kills the broker, and waits for it. Takes a zeroed one. */
 void private_broker_stop(struct private_broker *b);

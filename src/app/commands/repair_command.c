@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "app/commands/backup.h"
+#include "app/commands/kept_topic.h"
 #include "users/acl.h"
 #include "users/users.h"
 
@@ -48,7 +49,9 @@ static int run(const struct config *config, const struct invocation *call) {
     };
     struct progress_line line = {.label = repair.applies ? "Repairing" : "Checking"};
     struct store_inspection work;
-    const int code = inspection_prepare(config, call, &line, &work);
+    int code = inspection_prepare(config, call, &line, &work);
+    if (!code && repair.backup_dir)
+        code = kept_topic_refuse(repair.backup_dir);
     if (code)
         return code;
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "app/commands/backup.h"
+#include "app/commands/kept_topic.h"
 #include "app/commands/topic_restore.h"
 #include "config/config_impl.h"
 
@@ -82,6 +83,8 @@ static int restore_directory(const struct config *config, const struct invocatio
     int code = inspection_prepare(config, call, &line, &work);
     if (!code)
         code = check_directory(config);
+    if (!code)
+        code = kept_topic_refuse(call->operand);
     if (code)
         return code;
 
@@ -120,7 +123,8 @@ const struct app_command restore_command = {
         "directory. An interruption leaves the old data or the new data: repeat the command.\n\n"
         "With --topic, only that topic returns, with its settings and committed offsets, and the broker "
         "must\n"
-        "run. The command prints its plan, and acts only with --execute. TMPDIR needs room for the topic.\n",
+        "run. The command prints its plan, and acts only with --execute. TMPDIR needs room for the topic.\n"
+        "The live topic stays in replaced-topic-NAME-TIME, in the broker's DATA_DIR or else beside DIR.\n",
     .options =
         {
 #include "cli/admin/options/restore.def"

@@ -70,8 +70,7 @@ static bool start_cleaner(struct scratch_dir *d) {
     return d->cleaner > 0;
 }
 
-bool scratch_dir_init(struct scratch_dir *d) {
-    const char *parent = scratch_dir_parent();
+bool scratch_dir_init(struct scratch_dir *d, const char *parent, const char *setting) {
     uint64_t number;
     *d = (struct scratch_dir){.dir_fd = -1, .pipe_fd = -1};
     (void)file_each_name(AT_FDCWD, parent, remove_if_abandoned, NULL);
@@ -87,8 +86,8 @@ bool scratch_dir_init(struct scratch_dir *d) {
     if (d->dir_fd >= 0 && flock(d->dir_fd, LOCK_EX) == 0)
         return true;
 
-    commands_fail(0, "no temporary directory can be created in %s: %s. Name another place in TMPDIR", parent,
-                  strerror(errno));
+    commands_fail(0, "no temporary directory can be created in %s: %s. Name another place in %s", parent,
+                  strerror(errno), setting);
     return false;
 }
 

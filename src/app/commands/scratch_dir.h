@@ -1,5 +1,5 @@
 /*
- * A private directory in TMPDIR that does not outlast its users, even if they are killed. A process of its
+ * A private directory that does not outlast its users, even if they are killed. A process of its
  * own deletes it when the creator and all its children have ended. Main thread, before there are others.
  */
 #ifndef APP_COMMANDS_SCRATCH_DIR_H
@@ -18,14 +18,14 @@ struct scratch_dir {
     pid_t cleaner;
 };
 
-/* The directory above it: TMPDIR, or /tmp. */
+/* The usual directory above it: TMPDIR, or /tmp. */
 const char *scratch_dir_parent(void);
 
 /*
  * Also deletes this user's directories whose cleaner was killed too, as by a power failure. Release *d also
- * after an error. False: the cause has been printed.
+ * after an error. False: the cause has been printed, with `setting` as the way to name another parent.
  */
-MUST_USE bool scratch_dir_init(struct scratch_dir *d);
+MUST_USE bool scratch_dir_init(struct scratch_dir *d, const char *parent, const char *setting);
 
 /* Waits until the directory is deleted. All other children must have ended. */
 void scratch_dir_release(struct scratch_dir *d);

@@ -72,7 +72,7 @@ static void open_more(struct span_reader *reader) {
         struct open_span *open = &reader->open[reader->open_count++];
         *open = (struct open_span){span,
                                    needed(rd_kafka_topic_new(reader->client, span->part->topic->name, NULL)),
-                                   span->from >= span->to, span->from};
+                                   span->from >= span->to && !reader->run->reads_empty_spans, span->from};
         if (!open->is_at_end)
             rd_kafka_consume_start_queue(open->topic, span->part->index, span->from, reader->queue);
     }

@@ -153,10 +153,11 @@ struct import_run {
     int32_t other_rows_count, deferred_count, behind_lines_count;
     int32_t errors_count; /* reported already */
 
-    const char *trouble; /* why the run must be repeated; not reported yet */
-    bool is_out_of_time; /* that trouble has lasted for --timeout */
-    bool has_copied;     /* all its records */
-    bool is_complete;    /* all steps have run */
+    const char *trouble;    /* why the run must be repeated; not reported yet */
+    bool is_out_of_time;    /* that trouble has lasted for --timeout */
+    bool reads_empty_spans; /* so that an error at their offset shows */
+    bool has_copied;        /* all its records */
+    bool is_complete;       /* all steps have run */
 };
 
 #define RUN_FORMAT(at) __attribute__((format(printf, (at), (at) + 1)))

@@ -24,7 +24,7 @@ static bool connect_side(struct import_run *r, struct import_side *side, const r
     return false;
 }
 
-static const char *cluster_id(struct import_run *r, struct import_side *side) {
+const char *survey_cluster_id(struct import_run *r, struct import_side *side) {
     rd_kafka_t *client = side_client(side, SIDE_READER);
     char *id = rd_kafka_clusterid(client, 0);
     const char *copy = needed_text(&r->arena, id ? id : "").ptr;
@@ -51,7 +51,8 @@ static bool share_a_topic(const struct import_run *r) {
 
 static bool check_clusters(struct import_run *r) {
     struct import_job *job = r->job;
-    const struct state_clusters now = {cluster_id(r, &job->source), cluster_id(r, &job->target)};
+    const struct state_clusters now = {survey_cluster_id(r, &job->source),
+                                       survey_cluster_id(r, &job->target)};
     const struct state_clusters saved = state_clusters(job->state, &r->arena);
 
     if (share_a_broker(r->source_metadata, r->target_metadata)) {

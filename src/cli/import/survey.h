@@ -7,6 +7,9 @@
 /* Connects, checks that the state file belongs to these clusters, and lists topics and partitions. */
 MUST_USE bool survey_topics(struct import_run *r);
 
+/* Of a side whose SIDE_READER has metadata. In the arena; empty: it has none. */
+const char *survey_cluster_id(struct import_run *r, struct import_side *side);
+
 /* NULL: the run does not have it. */
 struct import_part *survey_find_part(const struct import_run *r, const char *topic, int32_t index);
 

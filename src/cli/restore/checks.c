@@ -3,21 +3,39 @@
  * checks send requests that only validate, or that a broker must refuse after it has authorized them.
  */
 #include <stdlib.h>
-#include <sys/statvfs.h>
 
 #include "base/mem.h"
 #include "base/random.h"
 #include "cli/admin/group_requests.h"
 #include "cli/import/group_calls.h"
+#include "cli/import/reader.h"
 #include "cli/import/topic_calls.h"
 #include "cli/restore/plan.h"
 
-#define STATE_BYTES     ((int64_t)8 << 20) /* of the state file with its write-ahead log, without gaps */
-#define STATE_GAP_BYTES 100
 #define PROBE_BYTES_MAX ((int64_t)16 << 20)
 #define HEADERS_BYTES   4096 /* of a request and its batch */
 
-#define REFUSE(...) (report_error(__VA_ARGS__), false)
+/* ---- the broker ---- */
+
+static bool check_data_dir(const struct restore_plan *p) {
+    return !p->facts.must_own_data_dir || plan_owns_data_dir(p) ||
+           REFUSE("the broker at %s is not the one that uses %s. Give that broker's --config, or its address "
+                  "with --bootstrap-server",
+                  p->job.target.address, p->facts.data_dir);
+}
+
+/* Another cluster's backup may add a topic, but replaces one only on purpose. */
+static bool check_origin(struct restore_plan *p) {
+    const char *named = p->tool.args.value[ARG_FROM_CLUSTER];
+    const bool is_own = p->cluster_id[0] && strcmp(p->cluster_id, p->facts.cluster_id) == 0;
+    if (is_own || (named ? strcmp(named, plan_origin(p)) == 0 : p->broker.topic.parts_count == 0))
+        return true;
+
+    return REFUSE("%s. Check the backup and the address. To use it all the same, pass --from-cluster=%s",
+                  p->facts.cluster_id[0] ? "the backup is of another cluster than this broker"
+                                         : "the backup does not show which cluster it is of",
+                  plan_origin(p));
+}
 
 /* ---- the topic ---- */
 
@@ -92,7 +110,7 @@ static rd_kafka_resp_err_t send_oversized(struct restore_plan *p, size_t size_by
 }
 
 /* With a record above max.message.bytes. Without the topic, nothing is deleted, and no check is needed. */
-static bool check_write(struct restore_plan *p) {
+bool plan_check_write(struct restore_plan *p) {
     const int64_t limit_bytes = settings_rules(p->broker.topic.effective).message_bytes_max;
     if (p->broker.topic.parts_count == 0 || limit_bytes > PROBE_BYTES_MAX)
         return true;
@@ -101,6 +119,26 @@ static bool check_write(struct restore_plan *p) {
     return (error != RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED &&
             error != RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED) ||
            REFUSE("the user needs Write on the topic %s", p->name);
+}
+
+static void ignore_record(const struct read_event *) {
+}
+
+/* A partition with a corrupt last segment lists the end before the corruption. Only a Fetch there fails. */
+static bool check_ends(struct restore_plan *p) {
+    struct import_run *r = &p->broker.run;
+    struct read_span *spans = NEEDED_ARRAY(&p->tool.arena, struct read_span, r->parts_count);
+    for (int32_t i = 0; i < r->parts_count; i++) {
+        const int64_t end = r->parts[i].target.end;
+        spans[i] = (struct read_span){.part = &r->parts[i], .from = end, .to = end};
+    }
+
+    r->reads_empty_spans = true;
+    const bool is_read = spans_read(r, &p->job.target, spans, r->parts_count, ignore_record);
+    const char *reason = view_problem(&p->broker, is_read);
+    return !reason || REFUSE("the live topic can't be read to its end: %s. Repair the broker, or give up the "
+                             "live records with --discard-live",
+                             reason);
 }
 
 /* ---- groups ---- */
@@ -169,17 +207,11 @@ static bool check_members(struct restore_plan *p, struct group_names listed) {
 
 /* ---- the steps ---- */
 
-static bool check_room(const struct restore_plan *p) {
-    const int64_t bytes = STATE_BYTES + p->gaps_count * STATE_GAP_BYTES;
-    struct statvfs disk;
-    return statvfs(p->scratch_path, &disk) != 0 || disk.f_bavail * disk.f_frsize >= (uint64_t)bytes ||
-           REFUSE("%s has no room for %" PRId64 " MiB of further temporary files. Make room, or name another "
-                  "directory in TMPDIR",
-                  p->scratch_path, bytes >> 20);
-}
-
 bool plan_check(struct restore_plan *p) {
-    bool is_possible = check_room(p);
+    if (!check_data_dir(p) || !check_origin(p))
+        return false;
+
+    bool is_possible = plan_check_room(p);
     is_possible &= validate(p, TOPIC_CREATE, RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS);
     is_possible &= validate(p, TOPIC_ALTER, RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART);
     is_possible &= check_partitions(p);
@@ -198,20 +230,16 @@ bool plan_check(struct restore_plan *p) {
         report_note(
             "the members of %d active group%s can't be described. Check that they do not read this topic",
             (int)p->hidden_groups_count, p->hidden_groups_count == 1 ? "" : "s");
-    return is_possible;
+    return is_possible && (!plan_keeps_live(p) || check_ends(p));
 }
 
-bool plan_check_again(struct restore_plan *p) {
-    int64_t planned_end = 0;
-    for (int32_t i = 0; i < p->broker.topic.parts_count; i++)
-        planned_end += p->broker.topic.parts[i].target.end;
-
+bool plan_check_idle(struct restore_plan *p) {
     struct group_names listed;
     const rd_kafka_resp_err_t error = group_calls_list(&p->broker.run, &p->job.target, &listed);
     if (error)
         return REFUSE("the broker does not list its groups: %s", rd_kafka_err2str(error));
 
-    return check_write(p) && check_members(p, listed) &&
-           (plan_broker_end(p) == planned_end ||
+    return check_members(p, listed) &&
+           (plan_broker_end(p) == p->planned_end ||
             REFUSE("producers still write to the topic %s. Stop all of them", p->name));
 }

@@ -1,10 +1,10 @@
 /* The plan, on stdout. */
 #include <stdio.h>
-#include <unistd.h>
+#include <time.h>
 
+#include "base/clock.h"
 #include "cli/import/group_calls.h"
 #include "cli/restore/plan.h"
-#include "cli/restore/restore_files.h"
 
 static const char *number(struct restore_plan *p, int64_t value) {
     return TOOL_TEXT(&p->tool, "%" PRId64, value);
@@ -141,10 +141,54 @@ static void warn_of_retention(struct restore_plan *p) {
         puts(
             "Warning: the topic was compacted because of a default of its broker, which this broker does not "
             "show. Set its cleanup.policy after the restore, and add --keep-expired until then.");
-    if (rules.keys_required &&
-        access(TOOL_TEXT(&p->tool, "%s/" RESTORE_MARK_FILE, p->scratch_path), F_OK) == 0)
+    if (rules.keys_required && p->facts.keeps_all)
         puts("Warning: the topic is from a release without compaction, and has kept all records in spite of "
              "its cleanup.policy. The restored topic will be compacted.");
+}
+
+/* "2026-03-02T09:14:05Z (3 d 2 h 10 min ago)". */
+static const char *time_text(struct restore_plan *p, int64_t wall_ms) {
+    char text[48] = "";
+    struct tm parts;
+    if (gmtime_r(&(time_t){wall_ms / 1000}, &parts))
+        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts);
+
+    const int64_t minutes = (clock_wall_ms() - wall_ms) / 60000;
+    if (minutes < 0)
+        return TOOL_TEXT(&p->tool, "%s (in the future)", text);
+    return TOOL_TEXT(&p->tool, "%s (%" PRId64 " d %d h %d min ago)", text, minutes / 1440,
+                     (int)(minutes / 60 % 24), (int)(minutes % 60));
+}
+
+static void print_origin(struct restore_plan *p) {
+    const char *origin = tool_printable(&p->tool, plan_origin(p));
+    if (strcmp(plan_origin(p), p->cluster_id) == 0)
+        printf("The backup is of this broker's cluster, %s.\n", origin);
+    else
+        printf("The backup is of the cluster %s, but the broker's is %s.\n", origin,
+               tool_printable(&p->tool, p->cluster_id));
+
+    printf("Its files were written at %s.\n", time_text(p, p->facts.written_wall_ms));
+    if (p->newest_wall_ms > 0)
+        printf("Its newest record has the time %s.\n", time_text(p, p->newest_wall_ms));
+    putchar('\n');
+}
+
+static void print_fate_of_live(const struct restore_plan *p) {
+    if (p->broker.topic.parts_count == 0) {
+        puts("The broker does not list the topic, so nothing is deleted.");
+        return;
+    }
+
+    if (plan_keeps_live(p))
+        printf("The live topic is copied to a new directory in %s, with its settings and committed offsets, "
+               "and then deleted.\n",
+               p->facts.keep_dir);
+    else
+        puts(
+            "Warning: the live topic is deleted without a copy. Its records and commits since the backup are "
+            "lost.");
+    puts("Iggy's permissions and consumer offsets for it are lost. ACLs stay.");
 }
 
 void plan_print(struct restore_plan *p) {
@@ -153,18 +197,15 @@ void plan_print(struct restore_plan *p) {
     for (int32_t i = 0; i < saved->parts_count; i++)
         shifts |= p->tallies[i].records_count != saved->parts[i].source.end;
 
-    printf("Plan: restore the topic %s from %s to the broker at %s.\n\n", p->name, p->backup_path,
+    printf("Plan: restore the topic %s from %s to the broker at %s.\n", p->name, p->backup_path,
            p->job.target.address);
+    print_origin(p);
     print_partitions(p);
     print_settings(p);
     const bool loses_offsets = print_groups(p);
 
     printf("The backup has %" PRId64 " record%s.\n", p->records_count, p->records_count == 1 ? "" : "s");
-    if (p->broker.topic.parts_count > 0)
-        puts("The topic on the broker is deleted first. Its records and commits since the backup are lost, "
-             "and so are Iggy's permissions and consumer offsets for it. ACLs stay.");
-    else
-        puts("The broker does not list the topic, so nothing is deleted.");
+    print_fate_of_live(p);
 
     if (loses_offsets)
         puts("Warning: a group without a restored offset continues where its auto.offset.reset says.");

@@ -1,7 +1,8 @@
 /*
- *   survey both sides -> print the plan -> check -> [--execute] check again -> delete -> create -> import
+ *   survey both sides -> print the plan -> check
+ *   [--execute] -> check again -> copy the live topic aside -> check again -> delete -> create -> import
  *
- * No state outlasts the process. A repetition deletes the topic again, and so leaves no record twice.
+ * A repetition copies and deletes the topic again, and so leaves no record twice.
  */
 #include "cli/restore/restore_tool.h"
 
@@ -9,59 +10,21 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "cli/client/client_file.h"
 #include "cli/import/job/job.h"
 #include "cli/import/topic_calls.h"
 #include "cli/restore/plan.h"
-#include "cli/restore/restore_files.h"
 
 #define CREATIONS_MAX 5
 
-static void connect_sides(struct restore_plan *p) {
-    struct admin_tool *t = &p->tool;
-    tool_connect(t);
-    p->job.target = (struct import_side){.name = t->side.name,
-                                         .option = t->side.option,
-                                         .address = t->side.address,
-                                         .properties = t->side.properties,
-                                         .timeout_ms = t->side.timeout_ms,
-                                         .client_id = t->side.client_id};
-
-    p->job.source =
-        (struct import_side){.name = "backup", .option = "--backup", .timeout_ms = t->side.timeout_ms};
-    if (!client_file_read(&t->arena, &p->job.source,
-                          TOOL_TEXT(t, "%s/" RESTORE_CLIENT_FILE, p->scratch_path)))
-        report_fatal("the backup can't be read" UNCHANGED);
+[[noreturn]] static void give_up(void) {
+    report_fatal("the topic can't be restored yet" UNCHANGED);
 }
 
-/* The import selects by patterns. Of the characters in a topic's name, only the dot means something there. */
-static const struct name_pattern *pattern_of_name(struct restore_plan *p) {
-    struct name_pattern *pattern = NEEDED_ARRAY(&p->tool.arena, struct name_pattern, 1);
-    char *text = NEEDED_ARRAY(&p->tool.arena, char, 2 * strlen(p->name) + 1), *at = text;
-    for (const char *c = p->name; *c; c++) {
-        if (*c == '.')
-            *at++ = '\\';
-        *at++ = *c;
-    }
-
-    const char *refusal = name_pattern_compile(&p->tool.arena, text, PATTERN_POSIX, pattern);
-    if (refusal || !name_pattern_matches(pattern, p->name))
-        report_fatal("%s is no name of a topic" UNCHANGED, p->name);
-    return pattern;
-}
-
-/* The plan has warned of the records that retention deletes during the copy, and of replaced times. */
-static void prepare_import(struct restore_plan *p) {
-    struct import_job *job = &p->job;
-    job->mode = IMPORT_COPY;
-    job->topics = job->accepted_gaps = job->replaced_times = pattern_of_name(p);
-    job->restored_settings = &p->own;
-    job->state_path = TOOL_TEXT(&p->tool, "%s/" RESTORE_STATE_FILE, p->scratch_path);
-
-    const char *problem = state_open(job->state_path, STATE_WRITE, &job->state);
-    if (problem)
-        report_fatal("%s can't be written: %s. Name another directory in TMPDIR" UNCHANGED, job->state_path,
-                     problem);
+static void read_facts(struct restore_plan *p) {
+    FILE *file = fopen(TOOL_TEXT(&p->tool, "%s/" RESTORE_FACTS_FILE, p->scratch_path), "re");
+    if (!file || fread(&p->facts, sizeof p->facts, 1, file) != 1)
+        report_fatal("the backup can't be read. Keep both programs of one release together" UNCHANGED);
+    fclose(file);
 }
 
 /* A topic that does not exist is no error. */
@@ -125,6 +88,18 @@ static int execute(struct restore_plan *p) {
     sigaction(SIGTERM, &action, NULL);
     signal(SIGPIPE, SIG_IGN);
 
+    if (!plan_check_write(p) || !plan_check_idle(p))
+        give_up();
+
+    report_omit_options();
+    if (plan_keeps_live(p)) {
+        printf("\nCopying the live topic %s aside.\n", p->name);
+        if (!plan_keep_live(p) || !plan_check_room_again(p) || !plan_check_idle(p))
+            give_up();
+    }
+    if (import_is_interrupted)
+        report_fatal("interrupted" UNCHANGED);
+
     printf("\nRestoring %s. If this is interrupted, run the same command again.\n", p->name);
     fflush(stdout);
     bool is_restored = recreate_topic(p);
@@ -132,7 +107,6 @@ static int execute(struct restore_plan *p) {
     /* These clients have the metadata of the deleted topic. */
     for (enum side_role role = 0; role < SIDE_ROLES; role++)
         side_drop(&p->job.target, role);
-    report_omit_options();
     is_restored = is_restored && job_run(&p->job) == EXIT_SUCCESS;
 
     if (!is_restored) {
@@ -161,15 +135,17 @@ int restore_tool_run(char **words) {
     if (!p->name)
         tool_refuse(&p->tool, "--topic is missing");
 
-    connect_sides(p);
+    read_facts(p);
+    tool_connect(&p->tool);
+    p->job.target = plan_broker_side(p);
+    plan_private_side(p, p->scratch_path, &p->job.source, "backup");
     plan_survey(p);
     plan_print(p);
 
-    const bool executes = p->tool.args.value[ARG_RESTORE_EXECUTE] != NULL;
-    prepare_import(p);
-    if (!plan_check(p) || (executes && !plan_check_again(p)))
-        report_fatal("the topic can't be restored yet" UNCHANGED);
-    if (executes)
+    plan_prepare_import(p, &p->job, &p->own, RESTORE_STATE_FILE);
+    if (!plan_check(p))
+        give_up();
+    if (p->tool.args.value[ARG_RESTORE_EXECUTE])
         return execute(p);
 
     puts("\nNothing was changed. To restore the topic, stop its producers and consumers, and add --execute.");

@@ -9,16 +9,19 @@
 #include "cli/import/topic_calls.h"
 #include "cli/restore/plan.h"
 
-/* The import repeats a run with trouble. Here the user does, since nothing is lost. */
-static void require(const struct topic_view *v, bool has_succeeded) {
+const char *view_problem(const struct topic_view *v, bool has_succeeded) {
     const struct import_run *r = &v->run;
     const char *reason = r->trouble ? r->trouble : v->topic.row.reason;
     for (int32_t i = 0; !reason && i < r->parts_count; i++)
         reason = r->parts[i].row.reason;
+    return reason || has_succeeded ? reason : v->side->last_reason;
+}
 
-    if (reason || !has_succeeded)
-        report_fatal("the topic can't be read from the %s: %s" UNCHANGED, v->side->name,
-                     reason ? reason : v->side->last_reason);
+/* The import repeats a run with trouble. Here the user does, since nothing is lost. */
+static void require(const struct topic_view *v, bool has_succeeded) {
+    const char *reason = view_problem(v, has_succeeded);
+    if (reason)
+        report_fatal("the topic can't be read from the %s: %s" UNCHANGED, v->side->name, reason);
 }
 
 /* ---- one side ---- */
@@ -110,10 +113,8 @@ static void settle_settings(struct restore_plan *p) {
     const struct import_topic *now = &p->broker.topic;
 
     p->own = p->backup.topic.own;
-    if (p->tool.args.value[ARG_KEEP_EXPIRED]) {
-        p->own = settings_with_number(a, p->own, STR("retention.ms"), -1);
-        p->own = settings_with_number(a, p->own, STR("retention.bytes"), -1);
-    }
+    if (p->tool.args.value[ARG_KEEP_EXPIRED])
+        p->own = plan_without_retention(p, p->own);
 
     struct admin_call call = admin_call_begin(&p->job.target);
     const rd_kafka_ConfigResource_t *broker = NULL;
@@ -202,6 +203,7 @@ static void count_record(const struct read_event *record) {
         !record_time_is_kept(time_ms) || (storage == STORAGE_IGGY && !record_time_fits_iggy(time_ms));
     p->records_count++;
     p->timeless_count += is_timeless;
+    p->newest_wall_ms = offset_max(p->newest_wall_ms, time_ms);
     p->expired_count += !is_timeless && storage != STORAGE_IGGY && time_ms < count->expiry_wall_ms;
 }
 
@@ -245,6 +247,10 @@ void plan_survey(struct restore_plan *p) {
         report_fatal("%s is no topic that Kafka clients can write" UNCHANGED, p->name);
 
     view_init(p, &p->broker, &p->job.target);
+    for (int32_t i = 0; i < p->broker.topic.parts_count; i++)
+        p->planned_end += p->broker.topic.parts[i].target.end;
+
+    snprintf(p->cluster_id, sizeof p->cluster_id, "%s", survey_cluster_id(&p->broker.run, &p->job.target));
     (void)side_find_storage(&p->job.target, p->broker.broker_id);
     settle_settings(p);
 

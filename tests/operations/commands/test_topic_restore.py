@@ -78,6 +78,10 @@ class Site:
     def back_up(self):
         subprocess.run([binary(), "backup", self.backup, f"--data-dir={self.broker.data}"], env={}, check=True)
 
+    def origin(self):
+        """The option with which another broker takes this one's backup."""
+        return f"--from-cluster={self.side.admin.list_topics(timeout=PATIENCE_S).cluster_id}"
+
     def start(self, *options, topic=TOPIC, stderr=subprocess.STDOUT, **variables):
         address = [] if "--command-config" in options else ["--bootstrap-server", self.bootstrap]
         command = [binary(), "restore", self.backup, "--topic", topic, *address, *options]
@@ -113,10 +117,10 @@ class Site:
         assert "Nothing was changed" in output and seen(self.side, TOPIC) == before, output
         return output
 
-    def stopped_at(self, library, key, number, **arguments):
+    def stopped_at(self, library, *step, **arguments):
         """The process of an --execute, and the pid of that one of its processes which has stopped at this step."""
         sanitizer = f"{os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0"
-        process = self.start("--execute", LD_PRELOAD=library, ASAN_OPTIONS=sanitizer, STOP_AT=f"{key} {number}", **arguments)
+        process = self.start("--execute", LD_PRELOAD=library, ASAN_OPTIONS=sanitizer, STOP_AT=" ".join(map(str, step)), **arguments)
 
         def stopped():
             assert process.poll() is None, process.communicate()[0]
@@ -183,7 +187,7 @@ def test_the_plan_changes_nothing_and_execute_does_what_it_says(site):
     assert rows(plan, "PARTITION") == [["0", "2-6", "2-4", "0-2"], ["1", "0-4", "0-4", "0-4"]]
     assert rows(plan, "GROUP") == [[GROUP, "0", "5", "3", "1"], [GROUP, "1", "1", "1", "1"], ["newer", "1", "4", "-", "-"]]
     assert ["retention.ms", "999999999", "default (604800000)"] in rows(plan, "SETTING")
-    assert all(text in plan for text in ("is deleted first", "offsets shift", "auto.offset.reset", "add --execute"))
+    assert all(text in plan for text in ("and then deleted", "offsets shift", "auto.offset.reset", "add --execute"))
     assert "--keep-expired" not in plan and seen(side, TOPIC) == latest
 
     # A client of the other topic stays a member, and reads on.
@@ -231,6 +235,7 @@ def test_expired_records_get_a_warning_and_can_be_kept(tmp_path):
     with started(tmp_path / "old", RETENTION_MS=-1) as old:
         fill(old.side, TOPIC, numbered(4, timestamp=now_ms() - YEAR_MS))
         old.back_up()
+        origin = old.origin()
 
     with started(tmp_path / "new", RETENTION_CHECK_MS=100) as site:
         site.backup = old.backup
@@ -238,7 +243,7 @@ def test_expired_records_get_a_warning_and_can_be_kept(tmp_path):
         assert own_config(site.side, TOPIC) == {}
         wait_until(lambda: site.side.read(TOPIC) == [[]], "a pass of retention")
 
-        assert "Warning" not in site.run("--execute", "--keep-expired")
+        assert "Warning" not in site.run("--execute", "--keep-expired", origin)
         assert own_config(site.side, TOPIC) == {"retention.ms": "-1", "retention.bytes": "-1"}
         assert len(site.side.read(TOPIC)[0]) == 4
 
@@ -285,7 +290,7 @@ def test_a_topic_returns_to_a_gateway_with_a_topic_map(site, tmp_path, protocol)
         variables = {f"IGGY_KAFKA_{key}": value for key, value in broker.settings.items() if value is not None}
 
         for _ in range(2):
-            gateway.run("--execute", **variables)
+            gateway.run("--execute", site.origin(), **variables)
             assert seen(gateway.side, TOPIC) == site.saved
             gateway.side.commit(GROUP, (TOPIC, 0, 2))
 
@@ -339,7 +344,8 @@ def test_a_full_tmpdir_is_refused_and_a_read_only_backup_is_not(tmp_path):
                 scratch.remount(f"size={size}")
                 assert "room" in site.refusal()
 
-        site.run("--execute")
+        assert "--keep-in" in site.refusal()
+        site.run("--execute", f"--keep-in={tmp_path}")
         assert_restored(site)
 
 
@@ -355,11 +361,12 @@ def test_records_above_a_limit_of_the_broker_are_found_before_the_deletion(tmp_p
     with started(tmp_path / "old") as old:
         fill(old.side, TOPIC, noise(records, 400_000 // records))
         old.back_up()
+        origin = old.origin()
 
     with started(tmp_path / "new", kind, **{setting: "256KiB"}) as site:
         site.backup = old.backup
         fill(site.side, TOPIC, numbered(3))
-        assert re.search(f"is 262144. Raise .*IGGY_KAFKA_{setting}", site.refusal("--timeout=5000"))
+        assert re.search(f"is 262144. Raise .*IGGY_KAFKA_{setting}", site.refusal("--timeout=5000", origin))
 
 
 def test_more_partitions_than_a_kafka_client_can_create_are_found_before_the_deletion(tmp_path):
@@ -441,7 +448,7 @@ def test_the_private_broker_has_one_loopback_port_and_no_known_password(tmp_path
         assert host == "0100007F"
 
         (directory,) = site.scratch.iterdir()
-        password = re.search("password=(.+)", (directory / "backup.properties").read_text())[1]
+        password = re.search("password=(.+)", (directory / "client.properties").read_text())[1]
         assert directory.stat().st_mode & 0o077 == 0
         assert not any(password.encode() in Path(f"/proc/{pid}/cmdline").read_bytes() for pid in site.processes())
 
@@ -460,9 +467,9 @@ def test_the_private_broker_has_one_loopback_port_and_no_known_password(tmp_path
         site.finish(process, 0)
 
 
-# The first two requests of CREATE, and the first of PRODUCE and COMMIT, are checks.
-STEPS = {"copy": (COPY, 1), "plan": (FETCH, 1), "deleted": (DELETE, 1), "created": (CREATE, 3)}
-STEPS |= {"records": (PRODUCE, 3), "commit": (COMMIT, 2)}
+# Before the deletion, the checks and the copy of the live topic send the same requests.
+STEPS = {"copy": (COPY, 1), "plan": (FETCH, 1), "deleted": (DELETE, 1), "created": (CREATE, 1, DELETE)}
+STEPS |= {"records": (PRODUCE, 2, DELETE), "commit": (COMMIT, 1, DELETE)}
 
 
 def test_a_kill_at_any_step_leaves_nothing_behind_and_a_repetition_restores(tmp_path, stop_at):

@@ -99,6 +99,9 @@ bool groups_read(struct import_run *r) {
 
     group_calls_read(r, source, r->groups, count);
     for (struct moved_group *g = r->groups; g < r->groups + count; g++) {
+        if (r->job->restored_settings && g->error == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED)
+            continue;
+
         g->row = (struct verdict_row){.kind = ROW_GROUP, .name = g->name};
         r->has_all_groups &= check_call(r, source, &g->row, g->error);
         if (g->error || g->positions_count > 0)

@@ -141,7 +141,8 @@ int job_run(struct import_job *job) {
     const struct verdict_table table = table_of(&r);
     const struct import_verdict verdict = verdict_of(&table);
     report_deferred(&table);
-    if (job->mode == IMPORT_VERIFY && strcmp(verdict.word, verdict_state_word(ROW_BEHIND)) == 0)
+    if (job->mode == IMPORT_VERIFY && !job->restored_settings &&
+        strcmp(verdict.word, verdict_state_word(ROW_BEHIND)) == 0)
         report_note("a further copy brings what is behind. Stop the applications before the last one");
 
     if (job->is_json)

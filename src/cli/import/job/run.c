@@ -31,8 +31,13 @@
 #include "cli/import/topics.h"
 #include "cli/import/verify.h"
 
+/* A restore has one listed topic, and its plan has named the groups that the user may not describe. */
+static bool read_groups(struct import_run *r) {
+    return groups_read(r) && (r->job->restored_settings || visibility_check(r));
+}
+
 static bool prepare(struct import_run *r) {
-    if (!groups_read(r) || !visibility_check(r) || !resume_partitions(r) || !retention_measure(r))
+    if (!read_groups(r) || !resume_partitions(r) || !retention_measure(r))
         return false;
 
     gaps_check_source(r);
@@ -60,7 +65,7 @@ static bool verify(struct import_run *r) {
         return false;
 
     verify_topics(r);
-    if (!compare_records(r, COMPARE_ALL) || !groups_read(r) || !visibility_check(r))
+    if (!compare_records(r, COMPARE_ALL) || !read_groups(r))
         return false;
 
     gaps_check_source(r);
