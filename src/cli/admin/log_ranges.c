@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "cli/admin/requests.h"
 
 #define TIME_START      (-2)
@@ -130,11 +131,14 @@ struct topic_ranges *log_ranges_read(struct admin_tool *t, struct admin_names to
             open[count++] = (struct range_question){-1, topics.items[i], k, &ranges[i].items[k]};
     assert(count == total);
 
+    const int64_t deadline_ms = clock_ms() + t->side.timeout_ms;
     for (int idle_count = 0; count > 0;) {
         const int32_t left_count = ask_all(t, open, count);
         idle_count = left_count < count ? 0 : idle_count + 1;
-        count = idle_count < IDLE_ROUNDS_MAX ? left_count : 0;
+        count = idle_count < IDLE_ROUNDS_MAX && clock_ms() < deadline_ms ? left_count : 0;
         if (count > 0) {
+            report_note("waiting for the offsets of some partitions: %s",
+                        rd_kafka_err2str(open[0].range->error));
             usleep(PAUSE_US);
             tool_refresh_metadata(t);
         }

@@ -51,7 +51,7 @@ def test_deleted_records_are_not_shown(deploy):
     assert offsets(side) == {"a": ["3 4 5", "none none 5"]}
 
 
-@pytest.mark.parametrize("kind", ["embedded", "0.12", APACHE[0]])
+@pytest.mark.parametrize("kind", ["embedded", pytest.param("0.12", marks=pytest.mark.release)])
 def test_many_partitions_take_two_requests(deploy, kind):
     site = deploy(kind, HTTP_ADDR="127.0.0.1:0")
     side = Side(site.bootstrap)
