@@ -34,6 +34,8 @@ static struct plan_line *read_plan(struct admin_tool *t, const char *path) {
     for (int number = 1; rest; number++) {
         char *line = strsep(&rest, "\n");
         line += str_begins_with(str_of(line), STR(TEXT_MARK)) ? strlen(TEXT_MARK) : 0;
+        for (size_t len = strlen(line); len > 0 && strchr(" \t", line[len - 1]);)
+            line[--len] = '\0';
         if (!line[0])
             continue;
 

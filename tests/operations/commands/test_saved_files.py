@@ -101,7 +101,7 @@ def test_saved_properties_give_the_same_settings(side, topic, tmp_path, form):
 @pytest.mark.parametrize("form", FORMS)
 def test_a_saved_plan_resets_each_group(side, topic, tmp_path, form):
     side.write(topic, [{"value": b"tea"}] * 3)
-    (tmp_path / "plan").write_bytes(FORMS[form](f"ä{topic},{topic},0,1\n\nb{topic},{topic},0,2\n"))
+    (tmp_path / "plan").write_bytes(FORMS[form](f"ä{topic},{topic},0,1 \n\n \nb{topic},{topic},0,2\n"))
 
     groups = [f"--group=ä{topic}", f"--group=b{topic}"]
     run(side, "groups", "--reset-offsets", *groups, f"--from-file={tmp_path}/plan", "--execute")
