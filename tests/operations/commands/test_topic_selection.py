@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.operations.commands.command import run
+from tests.operations.commands.command import run, start
 from tests.support.deployment import deployment
 from tests.support.migration import Move, Side
 
@@ -49,9 +49,11 @@ def test_a_change_or_a_repeated_deletion_spares_a_similar_topic(side):
     assert side.topics().keys() & {"a.b", "a-b", "c"} == {"a-b"}
 
 
-def test_consume_includes_only_the_named_topic(side):
-    words = ["consume", "--include", "orders.eu|payment.", "--from-beginning", "--timeout-ms", "2000"]
-    assert run(side, *words)[0] == "orders.eu\n"
+def test_consume_includes_no_similar_topic(side):
+    with start(side, "consume", "--include", "payment.", "--from-beginning", "--max-messages", "1") as consumer:
+        note = consumer.stderr.readline()
+        consumer.kill()
+    assert b"waiting for a topic that matches" in note
 
 
 def test_an_import_takes_and_excludes_only_the_names(side, deploy, tmp_path):
