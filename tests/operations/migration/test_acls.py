@@ -107,9 +107,9 @@ def test_stock_clients_have_the_same_access_as_on_apache_kafka(strict_kafka, tar
         assert access_of(server, "guest") == {"read orders", "use shop"}
 
 
-def test_a_selection_keeps_the_denials_of_its_wildcards_and_the_acls_of_all_groups(whole):
+def test_a_selection_keeps_the_denials_of_its_wildcards_and_no_acl_of_another_group(whole):
     output = whole.run("--acls", "--topics=orders", "--groups=shop")
-    assert whole.target.acls() == {acl(text) for text in RULES if "cluster" not in text}
+    assert whole.target.acls() == {acl(text) for text in RULES if "cluster" not in text and "bill" not in text}
     assert "stay behind" in output and "Allow Create for User:app on cluster" in output
 
 
