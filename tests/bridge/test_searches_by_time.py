@@ -12,7 +12,7 @@ from tests.support.asks import connect, write
 from tests.support.deployment import deployment
 from tests.support.direct import Direct
 from tests.support.faults import Faults, Plan
-from tests.support.kwire import list_offset, mktopic
+from tests.support.kwire import batch, list_offset, mktopic, pparts, produce
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
@@ -87,6 +87,23 @@ def test_concurrent_searches_share_one_scan(bridge):
     fill(bridge, "shared", range(40))
     with reading_at_most(bridge, 21 + 6 * STRETCH_MIB), ThreadPoolExecutor(6) as pool:
         assert list(pool.map(lambda _: greatest_batch(bridge, "shared"), range(6))) == [39] * 6
+
+
+def test_several_clients_search_many_partitions_at_once(bridge):
+    count = 100
+    with connect(bridge) as conn:
+        assert mktopic(conn, "wide", count, {"retention.ms": "-1"}) == 0
+        for minute in 0, 2, 1:
+            parts = [("wide", p, batch([(None, bytes(100))] * (p + 1), ts=time_of(minute))) for p in range(count)]
+            assert not any(part["err"] for part in pparts(produce(conn, parts, timeout=30_000)).values())
+
+    def search(time_ms):
+        topics = [{"name": "wide", "parts": [{"p": p, "ts": time_ms} for p in range(count)]}]
+        with connect(bridge) as conn:
+            return [(part["err"], part["off"]) for part in pparts(conn.rq("ListOffsets", 7, {"topics": topics})).values()]
+
+    with ThreadPoolExecutor(3) as pool:
+        assert list(pool.map(search, [time_of(1), time_of(2), GREATEST])) == [[(0, p + 1) for p in range(count)]] * 3
 
 
 @pytest.mark.release("packages")

@@ -29,7 +29,7 @@ class History:
     """`records` has the offset, time and size of each record, as a consumer gets them."""
 
     def __init__(self, stack, kind, dice):
-        self.stack, self.dice, self.is_embedded = stack, dice, kind == "embedded"
+        self.stack, self.dice, self.kind, self.is_embedded = stack, dice, kind, kind == "embedded"
         self.deployed = stack.enter_context(deployment(kind, iggy=True))
         self.conn = stack.enter_context(connect(self.deployed))
         assert kwire.mktopic(self.conn, TOPIC, 1, CONFIGS) == 0
@@ -126,9 +126,10 @@ class History:
         self.conn = self.stack.enter_context(connect(self.deployed))
 
     def restart_storage(self):
+        """Iggy 0.10.0 can fail to read a partition if it restarts after a deletion of segments."""
         if self.is_embedded:
             self.restart_broker()
-        else:
+        elif self.kind != "apache" or self.records[0][0] == 0:
             self.deployed.back_up_iggy()
 
 

@@ -234,7 +234,7 @@ static uint32_t turn_count(const struct time_search *s) {
         MAX(reading_bytes_max(s->loop), MIN(message_bytes, PAGE_BYTES_MAX) * PAGE_MESSAGES_MIN);
     const int64_t bytes = s->turn == TURN_SCAN ? MIN(scan_bytes, PAGE_BYTES_MAX) : PAGE_BYTES_MAX;
     const int64_t count = MIN(MAX(bytes / MAX(message_bytes, 1), 1), PAGE_MESSAGES_MAX);
-    return (uint32_t)MAX(MIN(count + s->next - turn_from(s), turn_limit(s) - turn_from(s)), 1);
+    return (uint32_t)MAX(MIN(count + (s->next - turn_from(s)), turn_limit(s) - turn_from(s)), 1);
 }
 
 static void turn_poll(struct time_search *s) {
@@ -292,7 +292,7 @@ static void turn_offer(struct time_search *s) {
     s->greatest_ms = INT64_MIN;
     s->read_bytes = 0;
 
-    const bool is_long = scans && s->next + turn_count(s) <= s->end;
+    const bool is_long = scans && turn_count(s) <= s->end - s->next;
     list_push_tail(&searches_of(s)->waiting[is_long], &s->link);
 }
 

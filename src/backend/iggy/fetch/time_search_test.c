@@ -11,7 +11,7 @@
 #define GREATEST      INT64_MIN /* in place of a time */
 #define MESSAGE_BYTES (32 << 10)
 #define STRETCH_COUNT (STRETCH_BYTES / MESSAGE_BYTES)
-#define COUNT         100 /* messages in several pages */
+#define COUNT         INT64_C(100) /* messages in several pages */
 #define AHEAD_MS      1000
 
 static struct bridge_rig rig;

@@ -38,9 +38,9 @@ static void check_scanned(const struct time_summary *s, int64_t count) {
 TEST(a_time_summary_merges_its_stretches_at_their_limit) { /* D3-7 */
     struct link user;
     time_summaries_init(&table, SUMMARIES_BYTES_MAX);
-    struct time_summary *s = scan(0, 5 * STRETCHES_MAX, &user);
+    struct time_summary *s = scan(0, INT64_C(5) * STRETCHES_MAX, &user);
     CHECK(s->stretches_count > STRETCHES_MAX / 2 && s->stretches_count <= STRETCHES_MAX);
-    check_scanned(s, 5 * STRETCHES_MAX);
+    check_scanned(s, INT64_C(5) * STRETCHES_MAX);
 
     time_summary_leave(s, &user);
     time_summaries_release(&table);
