@@ -522,6 +522,7 @@ int produce_tool_run(char **words) {
     read_form(&p);
     configure(&p);
     rd_kafka_conf_set_dr_msg_cb(p.client.conf, on_delivery);
+    side_explain_refused_writes(p.client.conf);
     if (!check_file(&p))
         return 1;
 
