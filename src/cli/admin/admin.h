@@ -7,4 +7,7 @@ int topics_tool_run(char **words);
 int groups_tool_run(char **words);
 int configs_tool_run(char **words);
 int acls_tool_run(char **words);
+
+/* The name is kafka-broker-api-versions, kafka-cluster or kafka-metadata-quorum. */
+int cluster_tool_run(char **words);
 #endif
