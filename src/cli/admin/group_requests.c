@@ -1,6 +1,7 @@
 #include "cli/admin/group_requests.h"
 
 #include "base/clock.h"
+#include "cli/admin/requests.h"
 
 /* ---- the list ---- */
 
@@ -78,11 +79,14 @@ static rd_kafka_resp_err_t take_description(struct admin_tool *t, const rd_kafka
         return rd_kafka_error_code(rd_kafka_ConsumerGroupDescription_error(all[0]));
 
     const rd_kafka_Node_t *node = rd_kafka_ConsumerGroupDescription_coordinator(all[0]);
-    if (node)
+    if (node) {
+        g->coordinator_id = rd_kafka_Node_id(node);
         g->coordinator = TOOL_TEXT(t, "%s:%d  (%d)", rd_kafka_Node_host(node), rd_kafka_Node_port(node),
-                                   rd_kafka_Node_id(node));
+                                   g->coordinator_id);
+    }
     g->assignor = copied(t, rd_kafka_ConsumerGroupDescription_partition_assignor(all[0]));
     g->state = rd_kafka_ConsumerGroupDescription_state(all[0]);
+    g->state_name = rd_kafka_consumer_group_state_name(g->state);
 
     g->members_count = rd_kafka_ConsumerGroupDescription_member_count(all[0]);
     g->members = NEEDED_ARRAY(&t->arena, struct admin_member, g->members_count);
@@ -99,6 +103,61 @@ static rd_kafka_resp_err_t take_description(struct admin_tool *t, const rd_kafka
     return RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
+static rd_kafka_topic_partition_list_t *
+partitions_of(struct admin_tool *t, const struct consumer_group_describe_res_assignment *assignment) {
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(1);
+    for (int32_t i = 0; i < assignment->topic_partitions_count; i++) {
+        const struct consumer_group_describe_res_topic *topic = &assignment->topic_partitions[i];
+        const char *name = tool_shown(t, topic->topic_name);
+        for (int32_t k = 0; k < topic->partitions.count; k++)
+            rd_kafka_topic_partition_list_add(list, name, topic->partitions.items[k]);
+    }
+
+    if (list->cnt > 0)
+        rd_kafka_topic_partition_list_sort(list, NULL, NULL);
+    return list;
+}
+
+/*
+ * DescribeGroups reports a group of the consumer protocol as Dead (D11-60), and librdkafka 2.0 lacks
+ * ConsumerGroupDescribe. Only a listed group needs the further connection for that request.
+ */
+static rd_kafka_resp_err_t describe_consumer_protocol(struct admin_tool *t, struct admin_group *g) {
+    if (admin_group_listed_state(t, g->name) == RD_KAFKA_CONSUMER_GROUP_STATE_DEAD)
+        return RD_KAFKA_RESP_ERR_NO_ERROR;
+
+    struct str name = str_of(g->name);
+    const struct consumer_group_describe_req request = {.group_ids = {&name, 1}};
+    struct consumer_group_describe_res response;
+    if (!tool_request(t, g->coordinator_id, consumer_group_describe_req_schema(), &request, &response))
+        return RD_KAFKA_RESP_ERR_NOT_COORDINATOR;
+
+    tool_expect_results(response.groups_count, 1);
+    const struct consumer_group_describe_res_group *found = response.groups;
+    if (found->error_code)
+        return (rd_kafka_resp_err_t)found->error_code;
+
+    g->assignor = tool_shown(t, found->assignor_name);
+    g->state_name = tool_shown(t, found->group_state);
+    g->state = rd_kafka_consumer_group_state_code(g->state_name);
+    g->members_count = (size_t)found->members_count;
+    g->members = NEEDED_ARRAY(&t->arena, struct admin_member, g->members_count);
+
+    for (size_t i = 0; i < g->members_count; i++) {
+        const struct consumer_group_describe_res_member *m = &found->members[i];
+        g->members[i] =
+            (struct admin_member){.id = tool_shown(t, m->member_id),
+                                  .instance_id = m->instance_id.len > 0 ? tool_shown(t, m->instance_id) : "",
+                                  .host = tool_shown(t, m->client_host),
+                                  .client_id = tool_shown(t, m->client_id),
+                                  .assigned = partitions_of(t, m->assignment),
+                                  .target = partitions_of(t, m->target_assignment),
+                                  .epoch = m->member_epoch,
+                                  .target_epoch = found->assignment_epoch};
+    }
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
 /* Releases the call, and prints its error. */
 static bool finish(struct admin_tool *t, struct admin_call *call, const char *name, const char *participle,
                    rd_kafka_resp_err_t error) {
@@ -109,28 +168,26 @@ static bool finish(struct admin_tool *t, struct admin_call *call, const char *na
 }
 
 bool admin_group_describe(struct admin_tool *t, const char *name, struct admin_group *out) {
-    *out =
-        (struct admin_group){.name = name, .coordinator = "?", .state = RD_KAFKA_CONSUMER_GROUP_STATE_DEAD};
     struct admin_call call;
     rd_kafka_resp_err_t error;
     do {
+        *out = (struct admin_group){.name = name,
+                                    .coordinator = "?",
+                                    .coordinator_id = ANY_BROKER,
+                                    .state = RD_KAFKA_CONSUMER_GROUP_STATE_DEAD,
+                                    .state_name = "Dead"};
         call = tool_call_begin(t, SIDE_GROUPS);
         rd_kafka_DescribeConsumerGroups(call.client, &name, 1, call.options, call.queue);
         error = tool_attempt_wait(t, &call);
         error = error ? error : take_description(t, call.result, out);
     } while (tool_repeats(t, &call, error));
 
-    if (error == RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND)
-        error = RD_KAFKA_RESP_ERR_NO_ERROR;
+    if (!finish(t, &call, name, "described", error == RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND ? 0 : error))
+        return false;
 
-    /* DescribeGroups reports a group of the consumer protocol as Dead (D11-60), but the list has its state. */
-    if (!error && out->state == RD_KAFKA_CONSUMER_GROUP_STATE_DEAD) {
-        out->state = admin_group_listed_state(t, name);
-        out->assignor = "?";
-        out->hides_members = out->state != RD_KAFKA_CONSUMER_GROUP_STATE_DEAD &&
-                             out->state != RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY;
-    }
-    return finish(t, &call, name, "described", error);
+    error = out->state == RD_KAFKA_CONSUMER_GROUP_STATE_DEAD ? describe_consumer_protocol(t, out) : 0;
+    return !error || error == RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND ||
+           tool_fail(t, "Group '%s' could not be described due to: %s", name, rd_kafka_err2str(error));
 }
 
 static rd_kafka_resp_err_t first_error(const rd_kafka_topic_partition_list_t *list) {

@@ -7,12 +7,16 @@
 struct admin_member {
     const char *id, *instance_id, *host, *client_id; /* instance_id: "" for a dynamic member */
     rd_kafka_topic_partition_list_t *assigned;       /* sorted */
+
+    /* Only in a group of the consumer protocol; otherwise target is NULL. */
+    rd_kafka_topic_partition_list_t *target; /* sorted */
+    int32_t epoch, target_epoch;
 };
 
 struct admin_group {
-    const char *name, *coordinator, *assignor;
-    rd_kafka_consumer_group_state_t state; /* DEAD: the group does not exist */
-    bool hides_members; /* it has members of the consumer protocol, which this librdkafka cannot describe */
+    const char *name, *coordinator, *assignor, *state_name;
+    rd_kafka_consumer_group_state_t state; /* DEAD: the group does not exist. UNKNOWN: only the name has it */
+    int32_t coordinator_id;                /* -1: unknown */
     struct admin_member *members;
     size_t members_count;
 };

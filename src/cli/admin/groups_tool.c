@@ -4,8 +4,6 @@
 #include "cli/admin/group_requests.h"
 #include "cli/admin/reset.h"
 
-#define HIDDEN_MEMBERS "'%s' has members of the consumer protocol, which librdkafka %s cannot describe"
-
 /* ---- list ---- */
 
 /* A bit for each state of --state. */
@@ -36,9 +34,14 @@ static void list_groups(struct admin_tool *t) {
     const struct admin_names names = admin_groups_select(t);
     for (int i = 0; i < names.count; i++) {
         const rd_kafka_consumer_group_state_t state = admin_group_listed_state(t, names.items[i]);
-        if (states & (1U << state))
-            TOOL_ROW(t, &table, names.items[i],
-                     shows_state ? rd_kafka_consumer_group_state_name(state) : NULL);
+        if (!(states & (1U << state)))
+            continue;
+
+        /* The library has no names for Assigning and Reconciling. */
+        struct admin_group g = {.state_name = rd_kafka_consumer_group_state_name(state)};
+        if (!shows_state || state != RD_KAFKA_CONSUMER_GROUP_STATE_UNKNOWN ||
+            admin_group_describe(t, names.items[i], &g))
+            TOOL_ROW(t, &table, names.items[i], shows_state ? g.state_name : NULL);
     }
     tool_table_print(&table);
 }
@@ -63,7 +66,6 @@ static struct tool_table offsets_table(struct admin_tool *t, const struct admin_
     rd_kafka_topic_partition_list_sort(rows, NULL, NULL);
 
     const rd_kafka_topic_partition_list_t *ends = admin_log_offsets(t, rows, RD_KAFKA_OFFSET_END);
-    const char *none = g->hides_members ? "?" : "-";
     TOOL_ROW(t, &table, "GROUP", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG",
              "CONSUMER-ID", "HOST", "CLIENT-ID");
 
@@ -72,8 +74,8 @@ static struct tool_table offsets_table(struct admin_tool *t, const struct admin_
         const int64_t end = admin_offset_in(ends, p);
         const char *lag = end < 0 || p->offset < 0 ? "-" : TOOL_TEXT(t, "%" PRId64, end - p->offset);
         TOOL_ROW(t, &table, g->name, p->topic, number_cell(t, p->partition),
-                 p->err ? "?" : number_cell(t, p->offset), number_cell(t, end), lag, m ? m->id : none,
-                 m ? m->host : none, m ? m->client_id : none);
+                 p->err ? "?" : number_cell(t, p->offset), number_cell(t, end), lag, m ? m->id : "-",
+                 m ? m->host : "-", m ? m->client_id : "-");
     }
     return table;
 }
@@ -108,9 +110,12 @@ static struct tool_table members_table(struct admin_tool *t, const struct admin_
     const char *none = is_verbose ? "-" : NULL;
     for (size_t i = 0; i < g->members_count; i++) {
         const struct admin_member *m = &g->members[i];
+        const bool has_epochs = is_verbose && m->target;
         TOOL_ROW(t, &table, g->name, m->id, has_static ? m->instance_id : NULL, m->host, m->client_id,
-                 number_cell(t, m->assigned->cnt), none, is_verbose ? assignment_cell(t, m->assigned) : NULL,
-                 none, none);
+                 number_cell(t, m->assigned->cnt), has_epochs ? number_cell(t, m->epoch) : none,
+                 is_verbose ? assignment_cell(t, m->assigned) : NULL,
+                 has_epochs ? number_cell(t, m->target_epoch) : none,
+                 has_epochs ? assignment_cell(t, m->target) : none);
     }
     return table;
 }
@@ -118,9 +123,8 @@ static struct tool_table members_table(struct admin_tool *t, const struct admin_
 static struct tool_table state_table(struct admin_tool *t, const struct admin_group *g) {
     struct tool_table table = {.widths = {15, 25, 20, 20}};
     TOOL_ROW(t, &table, "GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "#MEMBERS");
-    TOOL_ROW(t, &table, g->name, g->coordinator, g->assignor[0] ? g->assignor : "-",
-             rd_kafka_consumer_group_state_name(g->state),
-             g->hides_members ? "?" : number_cell(t, (int64_t)g->members_count));
+    TOOL_ROW(t, &table, g->name, g->coordinator, g->assignor[0] ? g->assignor : "-", g->state_name,
+             number_cell(t, (int64_t)g->members_count));
     return table;
 }
 
@@ -130,13 +134,8 @@ static bool describe_group(struct admin_tool *t, const char *name) {
         return false;
     if (g.state == RD_KAFKA_CONSUMER_GROUP_STATE_DEAD)
         return tool_fail(t, "Consumer group '%s' does not exist.", name);
-    if (g.hides_members && t->args.value[ARG_MEMBERS])
-        return tool_fail(t, "Group " HIDDEN_MEMBERS ". The console shows them.", name,
-                         rd_kafka_version_str());
 
     fflush(stdout);
-    if (g.hides_members)
-        report_note("the group " HIDDEN_MEMBERS, name, rd_kafka_version_str());
     if (g.state == RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY)
         fprintf(stderr, "\nConsumer group '%s' has no active members.\n", tool_printable(t, name));
     else if (g.state != RD_KAFKA_CONSUMER_GROUP_STATE_STABLE)

@@ -14,6 +14,7 @@ import pytest
 from confluent_kafka import ConsumerGroupState
 from confluent_kafka.admin import ConfigResource
 
+from tests import ROOT
 from tests.operations.migration.secured import filled, login, secured_kafka, secured_server
 from tests.support.builds import binary
 from tests.support.deployment import deployment
@@ -109,9 +110,6 @@ def agrees(difference, code, ours, their_code, theirs):
         return their_code == code == 1
     if difference == "exit code":
         return their_code == 0 and "Error: " in theirs
-    if difference == "consumer protocol":
-        ours, theirs = ("\n".join(sorted(" ".join(line.split()) for line in lines_of(text))) for text in (ours, theirs))
-        return their_code == 0 and re.fullmatch(re.escape(ours).replace(r"\?", r"\S+"), theirs)
 
     assert not difference
     return their_code == 1 if code == 2 else their_code == code and lines_of(ours) == lines_of(theirs)
@@ -146,6 +144,34 @@ def test_each_command_line_does_what_kafkas_tool_does(jvm, place, tmp_path, monk
 
             assert side.positions("classic") == side.positions("modern") == COMMITTED
     assert not wrong, "\n".join(wrong)
+
+
+# ---- the image's health checks ----
+
+HEALTH_CHECKS = [
+    ("kafka-broker-api-versions", "BrokerApiVersionsCommand", "", ""),
+    ("kafka-cluster", "ClusterTool", "cluster-id", ""),
+    ("kafka-metadata-quorum", "MetadataQuorumCommand", "", "describe --status"),
+]
+
+
+@pytest.mark.build("asan")
+@pytest.mark.parametrize("settings", [{"kind": "embedded"}, {"kind": "0.12", "gateways": 2}], ids=["embedded", "gateways"])
+def test_the_images_health_checks_print_what_kafkas_tools_print(jvm, deploy, settings):
+    """Kafka's tool also lists the APIs that a broker lacks."""
+    address = deploy(**settings).bootstrap
+    wait_until(lambda: len(Side(address).admin.list_topics(timeout=60).brokers) == settings.get("gateways", 1))
+    variables = environment({}) | {"PATH": f"{pathlib.Path(binary()).parent}:/usr/bin:/bin"}
+
+    def lines(text):
+        return sorted(line.rstrip(",") for line in text.splitlines() if "UNSUPPORTED" not in line)
+
+    for script, name, before, after in HEALTH_CHECKS:
+        words = [*before.split(), "--bootstrap-server", address, *after.split()]
+        command = ["bash", "-c", f". {ROOT}/packaging/image/kafka-tool", f"{script}.sh", *words]
+        ours = subprocess.run(command, env=variables, stdout=subprocess.PIPE, text=True, timeout=120, check=True).stdout
+        code, theirs = jvm.ask("run", f"org.apache.kafka.tools.{name}", pack(b""), *words)
+        assert int(code) == 0 and lines(ours) == lines(unpack(theirs).decode())
 
 
 # ---- configs and acls ----
