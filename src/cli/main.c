@@ -215,6 +215,8 @@ int main(int argc, char **argv) {
         code = configs_tool_run(argv + 1);
     else if (argc > 1 && strcmp(argv[1], "acls") == 0)
         code = acls_tool_run(argv + 1);
+    else if (argc > 1 && str_begins_with(str_of(argv[1]), STR("kafka-")))
+        code = cluster_tool_run(argv + 1);
     else if (argc > 1 && strcmp(argv[1], "produce") == 0)
         code = produce_tool_run(argv + 1);
     else if (argc > 1 && strcmp(argv[1], "consume") == 0)

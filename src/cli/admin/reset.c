@@ -186,7 +186,7 @@ static bool reset_group(struct admin_tool *t, const struct offset_reset *r, cons
     if (g.state != RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY && g.state != RD_KAFKA_CONSUMER_GROUP_STATE_DEAD)
         return tool_fail(
             t, "Assignments can only be reset if the group '%s' is inactive, but the current state is %s.",
-            name, rd_kafka_consumer_group_state_name(g.state));
+            name, g.state_name);
 
     const rd_kafka_topic_partition_list_t *committed = admin_group_offsets(t, name, false);
     if (!committed || !add_partitions(t, r, name, committed, plan))

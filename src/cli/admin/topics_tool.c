@@ -1,13 +1,13 @@
 #include <stdio.h>
 
+#include "base/internal_topics.h"
 #include "cli/admin/admin.h"
 #include "cli/admin/log_ranges.h"
 #include "cli/admin/tool.h"
 #include "cli/client/name_pattern.h"
 
-#define INTERNAL_TOPICS "__consumer_offsets, __transaction_state, __share_group_state, __kafka_offsets"
-#define NAME_LETTERS    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-#define BROKER_DEFAULT  (-1)
+#define NAME_LETTERS   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+#define BROKER_DEFAULT (-1)
 
 /* Limits of librdkafka. */
 #define PARTITIONS_MAX 100000
@@ -92,8 +92,7 @@ static void change(struct admin_tool *t, struct topic_tool_change request) {
         (error == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS && t->args.value[ARG_IF_NOT_EXISTS]) ||
         (error == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART && t->args.value[ARG_IF_EXISTS]);
     reason = reason && reason[0] ? reason : rd_kafka_err2str(error);
-    if (error == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION &&
-        str_list_has(STR(INTERNAL_TOPICS), str_of(request.name)))
+    if (error == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION && topic_name_is_internal(str_of(request.name)))
         reason = TOOL_TEXT(t, "Topic '%s' is internal, and cannot be changed or deleted.", request.name);
     else if (strcmp(request.name, t->args.value[ARG_TOPIC]) != 0)
         reason = TOOL_TEXT(t, "Topic '%s': %s", request.name, reason);
@@ -219,7 +218,7 @@ static struct admin_names take_matches(struct admin_tool *t, struct name_pattern
     for (int i = 0; i < t->metadata->topic_cnt; i++) {
         const char *name = t->metadata->topics[i].topic;
         if (name_pattern_matches(pattern, name) &&
-            !(t->args.value[ARG_EXCLUDE_INTERNAL] && str_list_has(STR(INTERNAL_TOPICS), str_of(name))))
+            !(t->args.value[ARG_EXCLUDE_INTERNAL] && topic_name_is_internal(str_of(name))))
             names.items[names.count++] = TOOL_TEXT(t, "%s", name);
     }
     regfree(&pattern->compiled);

@@ -179,11 +179,11 @@ static bool has_offsets(struct group_names groups, const char *name) {
 
 static bool is_assigned(struct restore_plan *p, const char *name) {
     const struct moved_group *known = group_names_find(p->broker.groups, name);
-    struct admin_group group = {.hides_members = true};
+    struct admin_group group = {};
     if (!(known && known->error) && !admin_group_describe(&p->tool, name, &group))
         report_fatal("the members of the group %s are unknown" UNCHANGED, name);
 
-    p->hidden_groups_count += group.hides_members;
+    p->hidden_groups_count += known && known->error;
     for (const struct admin_member *m = group.members; m < group.members + group.members_count; m++)
         for (int i = 0; i < m->assigned->cnt; i++)
             if (strcmp(m->assigned->elems[i].topic, p->name) == 0)
