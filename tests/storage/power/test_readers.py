@@ -1,6 +1,7 @@
 """No reader sees a record or an end that a power cut takes back, and acks=all pays nothing for that (D2-120)."""
 
 import errno
+import itertools
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
@@ -157,16 +158,16 @@ def test_a_tailing_consumer_adds_no_sync_to_acks_all(started):
 
 
 def test_only_readers_cause_syncs_for_acks_1_and_partitions_share_them(started):
-    server = started()
+    server, offsets = started(), itertools.count()
     with connect(server) as conn:
 
         def syncs_of_a_round():
-            before = syncs_count(server)
+            before, offset = syncs_count(server), next(offsets)
             store(conn, 1, 100)
             assert syncs_count(server) == before
 
-            parts = pparts(fetch(conn, [("t", p, 0) for p in range(100)], wait=0)).values()
-            assert len({(len(batches(part["rec"])), part["hw"]) for part in parts}) == 1
+            parts = pparts(fetch(conn, [("t", p, offset) for p in range(100)], wait=0)).values()
+            assert {(len(batches(part["rec"])), part["hw"]) for part in parts} == {(1, offset + 1)}
             return syncs_count(server) - before
 
         wait_until(lambda: syncs_of_a_round() == 1, "one sync for all partitions", PATIENCE_S)
