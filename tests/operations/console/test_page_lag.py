@@ -88,15 +88,16 @@ def test_the_gap_of_a_crash_is_no_loss(tab, deploy, kind):
     with connect(bridge.gateway) as conn:
         assert mktopic(conn, "t") == 0
         write(conn, "t", [b"v"] * 10)
+
+        def try_write():
+            return perr(produce(conn, [("t", 0, batch([(None, b"v")]))], timeout=30000))["base"]
+
         if kind == "apache":  # only a stop syncs the records
             bridge.server.stop()
             bridge.server.start()
+            wait_until(lambda: try_write() >= 0, "a write, for which Iggy reserves offsets again")
         bridge.kill_iggy(is_synced=True)
-
-        def is_behind_gap():
-            return perr(produce(conn, [("t", 0, batch([(None, b"v")]))], timeout=30000))["base"] > 65_000
-
-        wait_until(is_behind_gap, "a record behind the gap")
+        wait_until(lambda: try_write() > 65_000, "a record behind the gap")
         wait_until(lambda: not try_commit(conn, "g", "t", 0)["err"], "the commit")
 
     stored = int(wait_until(lambda: Api(bridge.gateway).ask("topic", name="t")[1].get("records")))
@@ -115,9 +116,13 @@ def test_a_loading_node_of_a_cluster_causes_no_loss(deploy):
 
     with bridge.cluster.restart():
         bridge.cluster.replay("t", end=10, is_counted=False)
+
+    def counts():
+        return [row["count"] for row in Api(server).ask("ends", topic="t")[1].get("partitions", {}).get("items", [])]
+
+    wait_until(lambda: counts() == ["0"], lambda: f"the counters of the replay: {counts()}")
     group = wait_until(lambda: (found := Api(server).ask("group", id="g")[1]).get("lag") and found, "the lag")
     assert (group["lag"], group["lost"]) == ("7", "0")
-    assert Api(server).get("ends", topic="t")["partitions"]["items"][0]["count"] == "0", "the fault"
     bridge.cluster.end_replay("t")
 
 
