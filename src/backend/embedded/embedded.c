@@ -16,8 +16,9 @@
 #include "store/store_journal.h"
 #include "store/store_offsets.h"
 
-#define CLUSTER_ID_KEY "cluster.id"
-#define WAIT_STEP_US   1000
+#define CLUSTER_ID_KEY    "cluster.id"
+#define CONFIGURED_ID_KEY "cluster.id.configured"
+#define WAIT_STEP_US      1000
 
 /* Unsaved uptime that is worth a change of the catalog: during a run, and at its end. */
 #define UPTIME_UPKEEP_MS (10 * UPKEEP_MS)
@@ -81,6 +82,14 @@ static void on_partition_deleted(void *writer) {
 
 /* Use the configured cluster id, or the stored one. If there is none, create one and store it. */
 static enum status cluster_id_settle(struct embedded *b, const char *configured) {
+    /* A backup shows by this value which cluster it is of. A full disk must not stop the start for that. */
+    char *noted = NULL;
+    if (!store_value_get(b->store, CONFIGURED_ID_KEY, &noted) &&
+        strcmp(noted ? noted : "", configured ? configured : "") != 0 &&
+        store_value_set(b->store, CONFIGURED_ID_KEY, configured ? configured : ""))
+        log_line(LOG_INFO, "store", "the configured cluster id is not stored, so backups do not show it");
+    mem_free(noted);
+
     if (configured) {
         b->cluster_id = mem_text(str_of(configured));
         return b->cluster_id ? ST_OK : ST_NO_MEMORY;
