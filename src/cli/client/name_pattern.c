@@ -241,16 +241,3 @@ const char *name_pattern_compile(struct arena *a, const char *text, enum pattern
 bool name_pattern_matches(const struct name_pattern *pattern, const char *name) {
     return pattern && regexec(&pattern->compiled, name, 0, NULL, 0) == 0;
 }
-
-/* Of the characters in a topic's name, only the dot has a meaning in a pattern, and none has one in a shell. */
-const char *name_pattern_of_topic(struct arena *a, const char *name) {
-    if (!strchr(name, '.'))
-        return name;
-
-    char *word = NEEDED_ARRAY(a, char, 2 * strlen(name) + sizeof "''"), *to = stpcpy(word, "'");
-    for (; *name; name++)
-        to = *name == '.' ? stpcpy(to, "\\.") : mempcpy(to, name, 1);
-
-    stpcpy(to, "'");
-    return word;
-}

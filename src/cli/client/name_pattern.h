@@ -34,9 +34,6 @@ const char *name_pattern_compile(struct arena *a, const char *text, enum pattern
 /* NULL matches no name. */
 bool name_pattern_matches(const struct name_pattern *pattern, const char *name);
 
-/* A pattern for this topic alone, as a word for a shell. It is the name itself, or is in the arena. */
-const char *name_pattern_of_topic(struct arena *a, const char *name);
-
 /* The ']' that ends POSIX's bracket expression at `at`, or `end` without one. The text is terminated. */
 const char *name_pattern_bracket_end(const char *at, const char *end);
 #endif

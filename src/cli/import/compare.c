@@ -360,13 +360,13 @@ static void judge_open_key(struct compare_window *w, int64_t offset) {
         report_difference(w, offset,
                           "is the last of its key, and the target has deleted it. To go on without it, copy "
                           "with --accept-gaps=%s",
-                          name_pattern_of_topic(&w->work->run->arena, p->topic->name));
+                          p->topic->name);
     else if (!gaps_accept(w->work->run, p, old_keys))
         report_difference(w, offset,
                           "is the last of its key on one side, and missing on the other. The source may have "
                           "removed a tombstone before it was copied. To keep such keys on the target, copy "
                           "with --accept-gaps=%s",
-                          name_pattern_of_topic(&w->work->run->arena, p->topic->name));
+                          p->topic->name);
 }
 
 static void judge_open_keys(struct compare_work *c) {

@@ -87,8 +87,7 @@ static void stop_if_refused(struct copy_work *w, const struct copy_lane *lane) {
                       "the record at offset %" PRId64 " has the time %" PRId64
                       ", which Iggy cannot store as milliseconds. "
                       "To give such records the time of the copy, copy with --replace-times=%s",
-                      lane->refused_offset, lane->refused_time_ms,
-                      name_pattern_of_topic(&w->run->arena, lane->part->topic->name));
+                      lane->refused_offset, lane->refused_time_ms, lane->part->topic->name);
 }
 
 static bool prepare_topics_for_chunk(struct copy_work *w) {

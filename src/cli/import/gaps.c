@@ -46,8 +46,7 @@ static void check_deleted(struct import_run *r, struct import_part *p) {
                       "the record at offset %" PRId64 " of the target (%" PRId64
                       " on the source) is missing there: the target has deleted %" PRId64
                       " records that the source keeps. To go on without them, copy with --accept-gaps=%s",
-                      first, part_origin(r, p, first), p->target.start - first,
-                      name_pattern_of_topic(&r->arena, t->name));
+                      first, part_origin(r, p, first), p->target.start - first, t->name);
         run_advise_new_copy();
     }
 }
@@ -121,7 +120,7 @@ static void check_start(struct import_run *r, struct import_part *p, const char 
     if ((known.first <= gap.first && known.end >= gap.end) || gaps_accept(r, p, gap))
         return;
 
-    const char *pattern = name_pattern_of_topic(&r->arena, p->topic->name);
+    const char *pattern = p->topic->name;
     if (reader)
         run_stop_part(r, p,
                       "the source has deleted the offsets %" PRId64 " to %" PRId64

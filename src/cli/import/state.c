@@ -18,7 +18,7 @@
 #define STATEMENTS_MAX 48
 #define DAMAGED                                                                                              \
     "it is damaged. To start over, remove it, delete the copied topics on the target, and run this command " \
-    "again. Those topics may have the only copy of some records. " IMPORT_DELETION_ADVICE
+    "again. Those topics may have the only copy of some records."
 
 static const char schema[] =
     "BEGIN; PRAGMA application_id = 1768385385; PRAGMA user_version = 1;"

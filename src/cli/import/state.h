@@ -11,10 +11,6 @@
 #include "cli/import/decide.h"
 #include "cli/import/offset_map.h"
 
-/* Follows each advice to delete a topic. Without it, the deletion of pay.eu would take pay-eu too. */
-#define IMPORT_DELETION_ADVICE \
-    "In topics --delete, a dot matches any character, so escape it: --topic 'a\\.b'"
-
 struct import_state;
 
 enum state_access {

@@ -180,7 +180,7 @@ static void check_missing_topics(struct import_run *r) {
                 r, ROW_TOPIC, t->topic, ROW_STOPPED,
                 "topic %s: the source no longer shows it, and its last records may not have been copied. "
                 "Keep it with --exclude-topics, or delete it on the target, which may have the only "
-                "copy. " IMPORT_DELETION_ADVICE,
+                "copy.",
                 t->topic);
 }
 

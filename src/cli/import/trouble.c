@@ -122,5 +122,5 @@ void run_advise_new_copy(void) {
     report_note(
         "to start over with such a topic, delete it on the target, and run this command again. That deletes "
         "what applications have written there, and records that the source no longer has. To keep the topic "
-        "as it is and finish the others, name it in --exclude-topics. " IMPORT_DELETION_ADVICE);
+        "as it is and finish the others, name it in --exclude-topics.");
 }

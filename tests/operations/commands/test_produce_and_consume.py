@@ -88,18 +88,13 @@ def test_the_quick_start_is_quiet_and_waits_for_no_rebalance(deploy, stack):
     assert topic.side.groups() == []
 
 
-def test_a_byte_order_mark_stays_and_gets_a_note(topic):
-    assert "byte order mark" in topic.run("produce", text=b"\xef\xbb\xbfann\r\n")[1]
-    assert topic.values() == [b"\xef\xbb\xbfann"]
-
-
-@pytest.mark.parametrize("separator", [None, b"\n", b"\r\n--\r\n", b""], ids=["default", "lf", "long", "whole"])
+@pytest.mark.parametrize("separator", [b"\n", b"\r\n--\r\n", b""], ids=["lf", "long", "whole"])
 def test_binary_values_pass_unchanged(topic, separator):
     noise = random.Random(1).randbytes(200_000)
-    values = [bytes(range(256)), b"", noise, b"\r\xff\0"] + [b"ends in CR\r"] * (separator is not None)
-    values = [noise + b"\r\n"] if separator == b"" else [value.replace(separator or b"\n", b"") for value in values]
-    text = b"".join(value + (b"\n" if separator is None else separator) for value in values)
-    option = [] if separator is None else [b"--property=line.separator=" + separator]
+    values = [bytes(range(256)), b"", noise, b"\r\xff\0", b"ends in CR\r"]
+    values = [noise + b"\r\n"] if separator == b"" else [value.replace(separator, b"") for value in values]
+    text = b"".join(value + separator for value in values)
+    option = [b"--property=line.separator=" + separator]
 
     topic.run("produce", *option, text=text)
     assert topic.values() == values

@@ -197,7 +197,7 @@ static void check_unread(struct import_run *r, struct verdict_row *row, const st
             r, row, p,
             "the target has deleted records that the group has not read. Let the group read them on the "
             "source, name an unused group in --exclude-groups, or copy with --accept-gaps=%s",
-            name_pattern_of_topic(&r->arena, p->topic->name));
+            p->topic->name);
 }
 
 /* Collects the positions to commit in `out`, and their present ones in `before`. False: the group has moved. */
