@@ -298,6 +298,8 @@ admin_log_offsets(struct admin_tool *t, const rd_kafka_topic_partition_list_t *p
                                : rd_kafka_offsets_for_times(side_client(&t->side, SIDE_PEEKER), list,
                                                             side_attempt_ms(&t->side));
         error = error ? error : first_error(list);
+        if (at >= 0 && error == RD_KAFKA_RESP_ERR__TIMED_OUT && t->stalls_count == 0)
+            report_note("a gateway's first search by time reads the partition; after a timeout, try again");
     } while (tool_repeats(t, NULL, error));
 
     if (error)
