@@ -47,7 +47,7 @@
 
 enum search_turn { TURN_NONE, TURN_START, TURN_STRETCH, TURN_SCAN };
 
-struct time_search {
+struct timed_search {
     struct bridge_loop *loop;
     struct op arrived;
     struct topic_lookup lookup; /* its metadata is a counted reference */
@@ -83,24 +83,24 @@ struct time_search {
     struct empty_page empty; /* that has ended the scan */
 };
 
-static void turn_offer(struct time_search *s);
+static void turn_offer(struct timed_search *s);
 static void turns_admit(struct bridge_loop *l);
 
-static struct time_searches *searches_of(const struct time_search *s) {
+static struct time_searches *searches_of(const struct timed_search *s) {
     return &s->loop->fetch->searches;
 }
 
-static const struct partition_metadata *search_partition(const struct time_search *s) {
+static const struct partition_metadata *search_partition(const struct timed_search *s) {
     return &s->lookup.metadata->partitions[s->partition];
 }
 
-static struct time_search *first_user(const struct time_summary *summary) {
-    return container_of(summary->users.next, struct time_search, user);
+static struct timed_search *first_user(const struct time_summary *summary) {
+    return container_of(summary->users.next, struct timed_search, user);
 }
 
 /* ---- the end of a search ---- */
 
-static void search_answer(struct time_search *s, enum status st) {
+static void search_answer(struct timed_search *s, enum status st) {
     if (!s->done)
         return;
 
@@ -111,7 +111,7 @@ static void search_answer(struct time_search *s, enum status st) {
     s->part = NULL;
 }
 
-static void search_free(struct time_search *s) {
+static void search_free(struct timed_search *s) {
     assert(!s->done && s->turn_bytes == 0 && !link_in_list(&s->link));
     if (s->summary)
         time_summary_leave(s->summary, &s->user);
@@ -122,10 +122,10 @@ static void search_free(struct time_search *s) {
 
 /* A partition keeps only the newest search that has passed its deadline. */
 static void search_on_deadline(struct timer *t) {
-    struct time_search *s = container_of(t, struct time_search, deadline);
+    struct timed_search *s = container_of(t, struct timed_search, deadline);
     const struct link *users = &s->summary->users;
     for (struct link *at = users->next, *next; at != users; at = next) {
-        struct time_search *other = container_of(at, struct time_search, user);
+        struct timed_search *other = container_of(at, struct timed_search, user);
         next = at->next;
         if (!other->done && at == users->next)
             other->ends_ms = 0;
@@ -138,7 +138,7 @@ static void search_on_deadline(struct timer *t) {
 /* ---- turns ---- */
 
 /* Sets the next turn from the summary. TURN_NONE: no record matches, or nobody asks any more. */
-static enum search_turn search_plan(struct time_search *s) {
+static enum search_turn search_plan(struct timed_search *s) {
     const struct time_summary *summary = s->summary;
     const bool is_scanned = s->scanned_generation == summary->generation;
     if (s->wants_greatest)
@@ -158,7 +158,7 @@ static enum search_turn search_plan(struct time_search *s) {
 }
 
 /* Ends the turn, and the search too if it has failed or is complete. s may be freed when this returns. */
-static void turn_end(struct time_search *s, enum status st, bool is_complete) {
+static void turn_end(struct timed_search *s, enum status st, bool is_complete) {
     struct bridge_loop *l = s->loop;
     struct link *users = &s->summary->users;
     assert(first_user(s->summary) == s);
@@ -166,8 +166,8 @@ static void turn_end(struct time_search *s, enum status st, bool is_complete) {
     s->turn_bytes = 0;
     iggy_request_release(&s->poll.request);
 
-    struct time_search *next =
-        s->user.next == users ? NULL : container_of(s->user.next, struct time_search, user);
+    struct timed_search *next =
+        s->user.next == users ? NULL : container_of(s->user.next, struct timed_search, user);
     if (st || is_complete || search_plan(s) == TURN_NONE) {
         search_answer(s, st);
         search_free(s);
@@ -182,7 +182,7 @@ static void turn_end(struct time_search *s, enum status st, bool is_complete) {
     turns_admit(l);
 }
 
-static void search_fail(struct time_search *s, enum status st) {
+static void search_fail(struct timed_search *s, enum status st) {
     assert(st != ST_OK);
     turn_end(s, st, true);
 }
@@ -192,7 +192,7 @@ static void search_fail(struct time_search *s, enum status st) {
 static void search_on_page(struct op *op);
 static void search_on_probe(struct op *op);
 
-static void search_poll(struct time_search *s, uint8_t strategy, int64_t offset, uint32_t count,
+static void search_poll(struct timed_search *s, uint8_t strategy, int64_t offset, uint32_t count,
                         op_fn *done) {
     const bool is_first = s->end == INT64_MAX;
     s->poll.body.count = count;
@@ -208,17 +208,17 @@ static void search_poll(struct time_search *s, uint8_t strategy, int64_t offset,
     poll_start_exact(&s->poll, s->loop, s->lookup.metadata, (uint32_t)s->partition, done);
 }
 
-static void search_poll_start(struct time_search *s) {
+static void search_poll_start(struct timed_search *s) {
     s->turn = TURN_START;
     search_poll(s, IGGY_FROM_FIRST, 0, 1, search_on_page);
 }
 
 /* The offset at which the turn has nothing more to read. */
-static int64_t turn_limit(const struct time_search *s) {
+static int64_t turn_limit(const struct timed_search *s) {
     return s->turn == TURN_STRETCH ? time_summary_stretch_end(s->summary, s->stretch) : s->end;
 }
 
-static int64_t turn_from(const struct time_search *s) {
+static int64_t turn_from(const struct timed_search *s) {
     return s->overlaps ? s->known.offset : s->next;
 }
 
@@ -228,7 +228,7 @@ static int64_t reading_bytes_max(const struct bridge_loop *l) {
 }
 
 /* The number of messages for the next poll. A stretch usually needs only one. */
-static uint32_t turn_count(const struct time_search *s) {
+static uint32_t turn_count(const struct timed_search *s) {
     const int64_t message_bytes = MAX(s->message_bytes, metadata_message_bytes(search_partition(s)));
     const int64_t scan_bytes =
         MAX(reading_bytes_max(s->loop), MIN(message_bytes, PAGE_BYTES_MAX) * PAGE_MESSAGES_MIN);
@@ -237,11 +237,11 @@ static uint32_t turn_count(const struct time_search *s) {
     return (uint32_t)MAX(MIN(count + (s->next - turn_from(s)), turn_limit(s) - turn_from(s)), 1);
 }
 
-static void turn_poll(struct time_search *s) {
+static void turn_poll(struct timed_search *s) {
     search_poll(s, IGGY_FROM_OFFSET, turn_from(s), turn_count(s), search_on_page);
 }
 
-static int64_t turn_expected_bytes(const struct time_search *s) {
+static int64_t turn_expected_bytes(const struct timed_search *s) {
     const int64_t message_bytes = MIN(metadata_message_bytes(search_partition(s)), READING_BYTES_MAX);
     return MAX(turn_count(s) * message_bytes, TURN_BYTES_MIN);
 }
@@ -258,7 +258,7 @@ static void turns_admit(struct bridge_loop *l) {
         if (!link)
             return;
 
-        struct time_search *s = container_of(link, struct time_search, link);
+        struct timed_search *s = container_of(link, struct timed_search, link);
         s->turn_bytes = turn_expected_bytes(s);
         all->reading_bytes += s->turn_bytes;
         turn_poll(s);
@@ -269,7 +269,7 @@ static void turns_admit(struct bridge_loop *l) {
  * The turn passes to s, or further if s has nothing left to read. turns_admit must follow. TURN_START needs no
  * room, so a partition without a primary holds up no other.
  */
-static void turn_offer(struct time_search *s) {
+static void turn_offer(struct timed_search *s) {
     struct time_summary *summary = s->summary;
     while (search_plan(s) == TURN_NONE) {
         const bool is_last = s->user.next == &summary->users;
@@ -298,12 +298,12 @@ static void turn_offer(struct time_search *s) {
 
 /* ---- empty pages ---- */
 
-static void scan_end(struct time_search *s) {
+static void scan_end(struct timed_search *s) {
     s->scanned_generation = s->summary->generation;
     turn_end(s, ST_OK, false);
 }
 
-static void search_explain_empty(struct time_search *s) {
+static void search_explain_empty(struct timed_search *s) {
     const enum empty_verdict verdict = empty_page_explain(&s->empty);
     assert(verdict != EMPTY_ASK_COUNTERS);
 
@@ -322,7 +322,7 @@ static void search_explain_empty(struct time_search *s) {
 }
 
 /* The counters were loaded for this search. Our listener counts the offsets of a repair's gap as messages. */
-static void search_on_empty(struct time_search *s, int64_t offset) {
+static void search_on_empty(struct timed_search *s, int64_t offset) {
     s->empty =
         (struct empty_page){.offset = offset,
                             .end = s->end,
@@ -332,7 +332,7 @@ static void search_on_empty(struct time_search *s, int64_t offset) {
 }
 
 /* False: the search has ended. */
-static bool search_take_page(struct time_search *s, struct message_page *page_out) {
+static bool search_take_page(struct timed_search *s, struct message_page *page_out) {
     const enum status st = poll_result(&s->poll, page_out);
     if (st) {
         search_fail(s, st);
@@ -351,7 +351,7 @@ static bool search_take_page(struct time_search *s, struct message_page *page_ou
 }
 
 static void search_on_probe(struct op *op) {
-    struct time_search *s = container_of(op, struct time_search, poll.request.op);
+    struct timed_search *s = container_of(op, struct timed_search, poll.request.op);
     struct message_page page;
     if (!search_take_page(s, &page))
         return;
@@ -397,7 +397,7 @@ static enum status timed_messages_next(struct timed_messages *i, struct timed_me
 }
 
 /* Returns whether m is the result. Only the first match counts. */
-static bool search_compare(struct time_search *s, const struct timed_message *m) {
+static bool search_compare(struct timed_search *s, const struct timed_message *m) {
     if (s->wanted_ms == INT64_MIN || m->time_ms < s->wanted_ms)
         return false;
 
@@ -409,7 +409,7 @@ static bool search_compare(struct time_search *s, const struct timed_message *m)
 }
 
 /* first NULL: the page is empty. */
-static void search_on_start(struct time_search *s, const struct timed_message *first) {
+static void search_on_start(struct timed_search *s, const struct timed_message *first) {
     struct time_summary *summary = s->summary;
     const bool has_missed = s->has_missed;
     s->has_missed = false;
@@ -431,7 +431,7 @@ static void search_on_start(struct time_search *s, const struct timed_message *f
  * Compares m and the rest of its page. A scan adds them all to the summary.
  * ST_OK: one is the result. ST_NOT_FOUND: none. ST_NO_MEMORY.
  */
-static enum status turn_read(struct time_search *s, struct timed_messages *rest, struct timed_message m) {
+static enum status turn_read(struct timed_search *s, struct timed_messages *rest, struct timed_message m) {
     const int64_t limit = s->turn == TURN_STRETCH ? turn_limit(s) : INT64_MAX;
     bool has_match = false;
     enum status st = ST_OK;
@@ -457,7 +457,7 @@ static enum status turn_read(struct time_search *s, struct timed_messages *rest,
 }
 
 /* After a page without a match. If that has had a single message, an overlap would get no further. */
-static void turn_continue(struct time_search *s, const struct message_page *page, bool has_advanced) {
+static void turn_continue(struct timed_search *s, const struct message_page *page, bool has_advanced) {
     const bool is_at_limit = s->next >= turn_limit(s);
     s->overlaps = has_advanced && page->count > 1;
 
@@ -474,7 +474,7 @@ static void turn_continue(struct time_search *s, const struct message_page *page
 }
 
 /* head NULL: the page is empty. */
-static void turn_on_page(struct time_search *s, const struct message_page *page, struct timed_messages *rest,
+static void turn_on_page(struct timed_search *s, const struct message_page *page, struct timed_messages *rest,
                          const struct timed_message *head) {
     const bool is_as_expected = head && (s->overlaps ? fingerprint_equal(head->fingerprint, s->known)
                                                      : head->fingerprint.offset >= s->next);
@@ -498,7 +498,7 @@ static void turn_on_page(struct time_search *s, const struct message_page *page,
 }
 
 static void search_on_page(struct op *op) {
-    struct time_search *s = container_of(op, struct time_search, poll.request.op);
+    struct timed_search *s = container_of(op, struct timed_search, poll.request.op);
     struct message_page page;
     if (!search_take_page(s, &page))
         return;
@@ -517,7 +517,7 @@ static void search_on_page(struct op *op) {
 
 /* ---- the beginning of a search ---- */
 
-static enum status search_join(struct time_search *s) {
+static enum status search_join(struct timed_search *s) {
     const struct topic_metadata *m = s->lookup.metadata;
     if (s->partition < 0 || (uint32_t)s->partition >= m->partitions_count)
         return ST_NOT_FOUND;
@@ -532,7 +532,7 @@ static enum status search_join(struct time_search *s) {
 }
 
 static void search_on_metadata(struct op *op) {
-    struct time_search *s = container_of(op, struct time_search, lookup.op);
+    struct timed_search *s = container_of(op, struct timed_search, lookup.op);
     const enum status st = op->status ? op->status : search_join(s);
     if (st) {
         search_answer(s, st);
@@ -543,7 +543,7 @@ static void search_on_metadata(struct op *op) {
 }
 
 static void search_on_arrived(struct op *op) {
-    struct time_search *s = container_of(op, struct time_search, arrived);
+    struct timed_search *s = container_of(op, struct timed_search, arrived);
     topic_look_up(s->loop, &s->lookup, search_on_metadata);
 }
 
@@ -556,26 +556,26 @@ void time_search_start(struct bridge_loop *l, const struct backend_offsets *call
                        struct backend_offset_part *part, struct op *done) {
     assert(part->kind == OFFSET_BY_TIME || part->kind == OFFSET_MAX_TIME);
     op_start(done, NULL);
-    struct time_search *s = mem_take(sizeof *s);
+    struct timed_search *s = mem_take(sizeof *s);
     if (!s) {
         op_complete(done, ST_UNAVAILABLE);
         return;
     }
 
     const int64_t now_ms = loop_now_ms(l->loop);
-    *s = (struct time_search){.loop = searching_loop(l->bridge),
-                              .lookup = {.name = part->topic,
-                                         .id = part->id,
-                                         .newer_than_ms = now_ms,
-                                         .deadline_ms = call->deadline_ms,
-                                         .use = {call->user, ACTION_DESCRIBE_TOPIC}},
-                              .done = done,
-                              .part = part,
-                              .ends_ms = call->deadline_ms + LINGER_WAITS * (call->deadline_ms - now_ms),
-                              .partition = part->partition,
-                              .wants_greatest = part->kind == OFFSET_MAX_TIME,
-                              .wanted_ms = MAX(part->timestamp_ms, INT64_MIN + 1),
-                              .end = INT64_MAX};
+    *s = (struct timed_search){.loop = searching_loop(l->bridge),
+                               .lookup = {.name = part->topic,
+                                          .id = part->id,
+                                          .newer_than_ms = now_ms,
+                                          .deadline_ms = call->deadline_ms,
+                                          .use = {call->user, ACTION_DESCRIBE_TOPIC}},
+                               .done = done,
+                               .part = part,
+                               .ends_ms = call->deadline_ms + LINGER_WAITS * (call->deadline_ms - now_ms),
+                               .partition = part->partition,
+                               .wants_greatest = part->kind == OFFSET_MAX_TIME,
+                               .wanted_ms = MAX(part->timestamp_ms, INT64_MIN + 1),
+                               .end = INT64_MAX};
     part->offset = part->timestamp_ms = -1;
     op_init(&s->arrived, s->loop->loop, search_on_arrived);
     loop_post(&s->arrived);
