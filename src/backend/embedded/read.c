@@ -332,9 +332,9 @@ static enum status part_read(struct read_state *state, struct backend_read_part 
 
     int64_t room = r->bytes_max - r->bytes < part->bytes_max ? r->bytes_max - r->bytes : part->bytes_max;
     int64_t start = partition_start(s->partition), end = partition_visible_end(s->partition);
-    /* records after the damage were acknowledged, so this is not the end (D2-36) */
+    /* Acknowledged records may follow, so this is not the end (D2-36). After a failed sync, a restart serves them. */
     if (st && part->offset >= end)
-        return ST_CORRUPT;
+        return partition_write_failed(s->partition) ? ST_IO : ST_CORRUPT;
     if (part->offset < start || part->offset > partition_end(s->partition))
         return ST_OUT_OF_RANGE;
     if (part->offset >= end && s->awaited.offset > end) /* the sync could not begin */

@@ -20,7 +20,7 @@ from tests.support.kwire import batch, batches, fetch, fetch_body, perr, pparts,
 from tests.support.metrics import metrics
 from tests.support.wait import wait_until
 
-MAX_TIME, CORRUPT = -3, 2
+MAX_TIME, STORAGE_ERROR = -3, 56
 
 
 def store(conn, acks, partitions=1, **fields):
@@ -198,7 +198,7 @@ def test_on_a_full_disk_readers_get_unsynced_records(tmp_path, is_killed):
             assert fetched(conn) == (0, 1, 1)
 
 
-def test_after_a_failed_sync_readers_get_the_synced_records_and_then_an_error(started, tmp_path):
+def test_after_a_failed_sync_readers_get_the_synced_records_and_then_a_retriable_error(started, tmp_path):
     faults = tmp_path / "faults"
     server = started("storage/power/faults", {"DISK_FAULTS": faults})
     with connect(server) as conn:
@@ -206,7 +206,7 @@ def test_after_a_failed_sync_readers_get_the_synced_records_and_then_an_error(st
         store(conn, 1)
         faults.write_text(f"sync {errno.EIO} 100\n")
         assert fetched(conn) == (0, 1, 1)
-        assert fetched(conn, 1)[0] == CORRUPT
+        assert [fetched(conn, offset)[0] for offset in (1, 2)] == [STORAGE_ERROR] * 2
         assert offset_at(conn, "t", LATEST) == 1
 
     server.kill()
