@@ -383,7 +383,7 @@ static enum status write_batches(struct partition *p, int fd, const struct store
     return st;
 }
 
-/* Make the written batches visible to readers. */
+/* Add the written batches to the log. Clients get them when they are before partition_visible_end. */
 static void publish(struct partition *p, struct segment *active, const struct store_batch *batches,
                     int32_t count) {
     struct index_point at = p->marks.written;

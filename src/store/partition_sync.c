@@ -72,6 +72,15 @@ static enum status sync_folders(struct partition *p) {
     return st;
 }
 
+/*
+ * With write_lock. The journal acknowledges records at once when synced_bytes covers them, so they become
+ * visible before that.
+ */
+static void note_synced_mark(struct partition *p) {
+    partition_note_durable(p, p->marks.synced.offset);
+    atomic_store(&p->active->synced_bytes, p->marks.synced.position);
+}
+
 enum status partition_sync_active(struct partition *p) {
     struct segment *active = p->active;
     if (!active || (atomic_load(&p->unsynced_bytes) == 0 && !atomic_load(&p->folder_new)))
@@ -94,8 +103,7 @@ enum status partition_sync_active(struct partition *p) {
         return file_could_not_open(st) ? st : close_after_failed_sync(p);
     }
     atomic_store(&p->unsynced_bytes, 0);
-    atomic_store(&active->synced_bytes, p->marks.synced.position);
-    partition_note_durable(p, p->marks.synced.offset);
+    note_synced_mark(p);
     p->writeback_position = p->marks.written.position;
     return ST_OK;
 }
@@ -123,8 +131,7 @@ static enum status sync_beside_appends(struct partition *p) {
         st = close_after_failed_sync(p);
     } else if (!st && p->active == s && upto.position > p->marks.synced.position) {
         p->marks.synced = upto;
-        atomic_store(&s->synced_bytes, upto.position);
-        partition_note_durable(p, upto.offset);
+        note_synced_mark(p);
         atomic_store(&p->unsynced_bytes, p->marks.written.position - upto.position);
         if (p->writeback_position < upto.position)
             p->writeback_position = upto.position;
