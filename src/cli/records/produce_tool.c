@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/text_file.h"
+#include "base/utf8.h"
 #include "cli/records/lines.h"
 #include "cli/records/record_client.h"
 #include "cli/records/records.h"
@@ -39,6 +40,7 @@ struct raw_input {
 struct produce_tool {
     struct record_client client; /* first: it is the opaque of the callbacks */
     rd_kafka_conf_t *spare_conf; /* for a producer with smaller batches; NULL from the first record */
+    bool needs_decoding;
     struct raw_input raw;
     struct line_input input;
     struct line_form form;
@@ -97,6 +99,7 @@ static void read_form(struct produce_tool *p) {
         {"line.separator", .text = &p->input.separator},
     };
     record_properties_read(t, ARG_READER_PROPERTY, known, COUNT_OF(known));
+    p->needs_decoding = p->input.separator.len < 0;
     f->headers_separator = fixed_text_of(t, f->headers_separator);
 
     const struct str marks[] = {f->headers_delimiter, f->headers_separator, f->headers_key_separator,
@@ -454,16 +457,32 @@ static int32_t decode(struct produce_tool *p, struct raw_input *raw, int32_t rea
     return -1;
 }
 
+/* Whether the file is UTF-8 with LF from this place on. Decoding would only copy it, and is much slower. */
+static bool is_clean_file(off_t at, char *room) {
+    for (ssize_t len; (len = pread(STDIN_FILENO, room, LINE_ROOM_BYTES, at)) != 0; at += len) {
+        if (len > 0)
+            len = utf8_cut((struct str){room, (int32_t)len}, LINE_ROOM_BYTES - 1).len;
+        if (len <= 0 || !utf8_is_valid(room, (size_t)len) || memchr(room, '\0', (size_t)len) ||
+            memchr(room, '\r', (size_t)len))
+            return false;
+    }
+    return true;
+}
+
 /* A file can be read twice, so a fault in it is found before any line is sent. False: it is printed. */
 static bool check_file(struct produce_tool *p) {
     static struct raw_input raw;
     struct stat file;
     off_t at = lseek(STDIN_FILENO, 0, SEEK_CUR);
-    if (p->input.separator.len >= 0 || at < 0 || fstat(STDIN_FILENO, &file) != 0 || !S_ISREG(file.st_mode))
+    if (!p->needs_decoding || at < 0 || fstat(STDIN_FILENO, &file) != 0 || !S_ISREG(file.st_mode))
+        return true;
+
+    char *unused = needed(line_input_room(&p->input));
+    p->needs_decoding = !is_clean_file(at, unused);
+    if (!p->needs_decoding)
         return true;
 
     /* send_input reports a read that fails. */
-    char *unused = needed(line_input_room(&p->input));
     for (ssize_t len;
          (len = pread(STDIN_FILENO, raw.bytes + raw.len, (size_t)(READ_BYTES - raw.len), at)) >= 0; at += len)
         if (decode(p, &raw, (int32_t)len, len == 0, unused) < 0 || len == 0)
@@ -476,7 +495,6 @@ static bool check_file(struct produce_tool *p) {
 /* Until the input ends, a line cannot be parsed, or a signal comes. */
 static void send_input(struct produce_tool *p) {
     const bool has_prompt = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
-    const bool is_text = p->input.separator.len < 0;
     int64_t prompted_count = -1;
 
     while (!record_stop_signal) {
@@ -490,7 +508,7 @@ static void send_input(struct produce_tool *p) {
             continue;
 
         char *room = needed(line_input_room(&p->input));
-        const ssize_t len = read(STDIN_FILENO, is_text ? (char *)p->raw.bytes + p->raw.len : room,
+        const ssize_t len = read(STDIN_FILENO, p->needs_decoding ? (char *)p->raw.bytes + p->raw.len : room,
                                  (size_t)(READ_BYTES - p->raw.len));
         if (len < 0 && (errno == EINTR || errno == EAGAIN))
             continue;
@@ -503,7 +521,8 @@ static void send_input(struct produce_tool *p) {
 
         /* Ctrl-C also ends the writer of a pipe, perhaps in the middle of a line. */
         const bool is_at_end = len == 0 && !record_stop_signal;
-        const int32_t added = is_text ? decode(p, &p->raw, (int32_t)len, is_at_end, room) : (int32_t)len;
+        const int32_t added =
+            p->needs_decoding ? decode(p, &p->raw, (int32_t)len, is_at_end, room) : (int32_t)len;
         if (added < 0)
             return;
 

@@ -68,8 +68,19 @@ def test_other_input_is_refused_unless_bytes_are_asked_for(side, topic, encoding
     assert values(side, topic) == content.split(b"\n")
 
 
-def test_a_late_fault_stores_nothing_of_a_file(side, topic, tmp_path):
-    (tmp_path / "file").write_bytes(b"\xff\n" + b"tea\n" * 100_000 + b"caf\xe9\n")
+@pytest.mark.parametrize("end", ["\n", "\r\n"], ids=["clean", "late-cr"])
+def test_a_file_becomes_the_same_records_as_a_pipe(side, topic, tmp_path, end):
+    """Characters lie across the ends of the reads."""
+    lines = ["茶🍵" * 1000] * 50
+    (tmp_path / "file").write_bytes(("\n".join(lines) + end).encode("utf-8-sig"))
+    with open(tmp_path / "file", "rb") as file:
+        run(side, "produce", "--topic", topic, stdin=file)
+    assert values(side, topic) == [line.encode() for line in lines]
+
+
+@pytest.mark.parametrize("last", [b"caf\xe9\n", b"caf\xc3", b"\0"], ids=["latin-1", "cut", "zero"])
+def test_a_late_fault_stores_nothing_of_a_file(side, topic, tmp_path, last):
+    (tmp_path / "file").write_bytes(b"\xff\n" + b"tea\n" * 100_000 + last)
     with open(tmp_path / "file", "rb") as file:
         file.seek(2)  # as after a shell has read a heading
         errors = run(side, "produce", "--topic", topic, stdin=file, code=1)[1]
