@@ -262,8 +262,7 @@ static struct admin_names select_topics(struct admin_tool *t) {
     /* Kafka's tool would have selected these. */
     if (!name_pattern_compile(&t->arena, TOOL_TEXT(t, "(%s)", given), PATTERN_KAFKA, &pattern) &&
         take_matches(t, &pattern).count > 0)
-        report_note(
-            "a dot in a name matches only a dot. For a regular expression, put the name in parentheses");
+        report_note(PATTERN_DOT_NOTE);
 
     if (t->args.action == DO_LIST || t->args.value[ARG_IF_EXISTS])
         return names;

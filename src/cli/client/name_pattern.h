@@ -10,6 +10,10 @@
 
 #include "base/arena.h"
 
+/* For a text that selects nothing, but would as a regular expression. */
+#define PATTERN_DOT_NOTE \
+    "a dot in a name matches only a dot. For a regular expression, put the name in parentheses"
+
 /* One syntax cannot serve all commands: a{1,2}, [[:digit:]] and [\w] mean other things in Kafka's tool. */
 enum pattern_syntax {
     PATTERN_POSIX,         /* an extended regular expression, with \d outside brackets */

@@ -27,8 +27,9 @@ struct consume_tool {
     struct record_printer printer;
 
     /* From the options. */
-    const char *topic, *group;   /* NULL: --include; no group */
-    struct name_pattern pattern; /* without a topic */
+    const char *topic, *group;    /* NULL: --include; no group */
+    struct name_pattern pattern;  /* without a topic */
+    struct name_pattern as_regex; /* the same, but each dot matches any character; for a note */
     bool excludes_internal, stops_at_end;
     int32_t partition;    /* -1: all */
     int32_t last_count;   /* of each partition; 0: no --last */

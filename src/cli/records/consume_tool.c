@@ -23,7 +23,7 @@ static int64_t start_offset_of(struct consume_tool *c) {
     const char *reset = record_client_given(&c->client, "auto.offset.reset");
     const bool is_none = reset && strcasecmp(reset, "none") == 0;
     const bool names_earliest = reset && strcasecmp(reset, "earliest") == 0;
-    const bool is_earliest = names_earliest || (c->stops_at_end && !is_none);
+    const bool is_earliest = names_earliest || c->stops_at_end;
     if (reset && !names_earliest && !is_none && strcasecmp(reset, "latest") != 0)
         tool_refuse(t, "auto.offset.reset needs earliest, latest or none");
 
@@ -40,7 +40,7 @@ static int64_t start_offset_of(struct consume_tool *c) {
                                            : "latest");
 
     int64_t offset = 0;
-    if (!text && is_none && c->partition < 0 && !c->group)
+    if (!text && is_none && !c->stops_at_end && c->partition < 0 && !c->group)
         tool_refuse(t, "auto.offset.reset=none needs --group or --partition");
     if (!text && is_none && c->group)
         return RD_KAFKA_OFFSET_INVALID;
@@ -89,9 +89,11 @@ static void read_options(struct consume_tool *c) {
             "group.id of --command-config is ignored. To join that group and move its offsets, name it "
             "with --group");
 
+    const char *include = t->args.value[ARG_INCLUDE];
     const char *refusal =
-        c->topic ? NULL
-                 : name_pattern_compile(&t->arena, t->args.value[ARG_INCLUDE], PATTERN_POSIX, &c->pattern);
+        include ? name_pattern_compile(&t->arena, include, PATTERN_POSIX, &c->pattern) : NULL;
+    if (include && !refusal)
+        refusal = name_pattern_compile(&t->arena, TOOL_TEXT(t, "(%s)", include), PATTERN_POSIX, &c->as_regex);
     if (refusal)
         tool_refuse(t, TOOL_TEXT(t, "--include is no extended regular expression of POSIX: %s", refusal));
     c->excludes_internal = record_client_flag(&c->client, "exclude.internal.topics", true);

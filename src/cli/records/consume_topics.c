@@ -80,7 +80,7 @@ static void start_partition(struct consume_tool *c, const rd_kafka_topic_partiti
         offset = last_search_start(p, log_start_offset, c->last_count);
     if (c->start_offset >= 0 && (offset < log_start_offset || offset > p->end_offset))
         report_fatal("--offset %" PRId64 " is outside of %s, partition %d, which starts at %" PRId64
-                     " and ends at %" PRId64,
+                     " and ends at %" PRId64 ". Give one in this range, earliest or latest",
                      offset, place->topic, (int)place->partition, log_start_offset, p->end_offset);
 
     p->is_assigned = true;
@@ -159,18 +159,23 @@ static bool look_for_matches(struct consume_tool *c, rd_kafka_t *kafka,
     if (rd_kafka_metadata(kafka, 1, nullptr, &metadata, CONSUME_SILENT_MS))
         return false;
 
-    bool is_complete = true;
+    bool is_complete = true, has_similar = false;
     for (int i = 0; i < metadata->topic_cnt; i++) {
         const rd_kafka_metadata_topic_t *topic = &metadata->topics[i];
-        if (!name_pattern_matches(&c->pattern, topic->topic) ||
-            (c->excludes_internal && topic_name_is_internal(str_of(topic->topic))))
+        if (c->excludes_internal && topic_name_is_internal(str_of(topic->topic)))
             continue;
+        if (!name_pattern_matches(&c->pattern, topic->topic)) {
+            has_similar |= c->topics_count == 0 && name_pattern_matches(&c->as_regex, topic->topic);
+            continue;
+        }
 
         if (!topic->err)
             add_topic(c, topic->topic, topic->partition_cnt, added);
         is_complete &= !topic->err || side_error_is_final(topic->err);
     }
 
+    if (has_similar && c->topics_count == 0)
+        report_note(PATTERN_DOT_NOTE);
     rd_kafka_metadata_destroy(metadata);
     return is_complete;
 }

@@ -137,6 +137,13 @@ def test_an_offset_outside_the_log_fails(topic):
         assert topic.run(f"consume --partition 0 --offset {offset} -e")[0].split() == numbers(offset, 6)
 
 
+@pytest.mark.parametrize("options", ["-e", "-e --partition 0", "--last 2"])
+def test_an_export_needs_no_reset_policy(topic, tmp_path, options):
+    topic.write(numbers(2))
+    (tmp_path / "app").write_text("auto.offset.reset=none\n")
+    assert topic.run(f"consume --command-config {tmp_path}/app {options}")[0].split() == numbers(2)
+
+
 @both
 @pytest.mark.parametrize("group", ["", "--group @"])
 def test_the_ends_are_those_of_the_start(server, stack, group):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.operations.commands.command import run, start
+from tests.operations.commands.command import run
 from tests.support.deployment import deployment
 from tests.support.migration import Move, Side
 
@@ -50,10 +50,11 @@ def test_a_change_or_a_repeated_deletion_spares_a_similar_topic(side):
 
 
 def test_consume_includes_no_similar_topic(side):
-    with start(side, "consume", "--include", "payment.", "--from-beginning", "--max-messages", "1") as consumer:
-        note = consumer.stderr.readline()
-        consumer.kill()
-    assert b"waiting for a topic that matches" in note
+    output, errors = run(side, "consume", "--include", "orders.eu", "--exit-at-end")
+    assert output == "orders.eu\n" and "parentheses" not in errors
+
+    output, errors = run(side, "consume", "--include", "payment.", "--from-beginning", "--timeout-ms", "1")
+    assert output == "" and "parentheses" in errors
 
 
 def test_an_import_takes_and_excludes_only_the_names(side, deploy, tmp_path):
