@@ -60,6 +60,7 @@ BEGIN {
     print ".SH EXIT STATUS\n.TP\n0\nThe command is done, or SIGINT or SIGTERM has stopped the server."
     print ".TP\n1\nThe command or health check failed, or the server could not start."
     print ".TP\n2\nThe command line or a setting is not valid."
+    print ".TP\n3\nA backup or the plan of a repair has found corruption, or the comparison of an import has no proof."
     print ".SH FILES\n.TP\n.I " escaped("/etc/iggy-gateway-kafka/config.toml")
     print escaped("The settings of the Debian package's service. The program reads a file only with --config.")
     print ".TP\n.I " escaped("/var/lib/iggy-gateway-kafka") "\nThe data directory of that service."

@@ -16,7 +16,8 @@ struct topic_ranges {
 
 /*
  * One result for each name, in the tool's arena, with the partitions that t->metadata has at the call.
- * After --timeout, no further attempt begins. Can replace t->metadata, so the names must not borrow from it. The process ends as in tool_request.
+ * After --timeout, no further attempt begins. Can replace t->metadata, so the names must not borrow from it.
+ * The process ends as in tool_request.
  */
 struct topic_ranges *log_ranges_read(struct admin_tool *t, struct admin_names topics);
 #endif

@@ -47,8 +47,7 @@ static const struct client_key {
     {"fetch.max.bytes", "fetch.max.bytes", OF_CONSUMER},
     {"fetch.max.wait.ms", "fetch.wait.max.ms", OF_CONSUMER},
     {"fetch.min.bytes", "fetch.min.bytes", OF_CONSUMER},
-    {"group.id", "group.id",
-     OF_CONSUMER}, /* an application's file must not move that application's offsets */
+    {"group.id", "group.id", OF_CONSUMER}, /* an application's file must not move its offsets */
     {"heartbeat.interval.ms", "heartbeat.interval.ms", OF_CONSUMER},
     {"isolation.level", "isolation.level", OF_CONSUMER | IN_FILE},
     {"max.partition.fetch.bytes", "max.partition.fetch.bytes", OF_CONSUMER},
