@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -87,6 +88,9 @@ bool kept_topic_seal(struct kept_topic *k) {
         return commands_fail(false, "the broker that writes the copy of the live topic has failed");
     if (!is_sound(data_path(k, data)))
         return false;
+
+    /* As private as a backup, because it may lie in a shared directory. Some file systems have no modes. */
+    (void)fchmodat(k->scratch.dir_fd, DATA_NAME, S_IRWXU, 0);
 
     enum status st = file_make_empty(k->scratch.dir_fd, DATA_NAME "/" KIND_FILE);
     if (!st)

@@ -70,6 +70,7 @@ def test_a_data_directory_must_be_that_of_the_broker_and_gets_the_copy(site, tmp
     output = site.run("--execute", f"--data-dir={site.broker.data}")
     (copy,) = copies(site.broker.data)
     assert f"The replaced topic is in {copy}." in output and "rm -r" in output
+    assert copy.stat().st_mode & 0o777 == 0o700
 
     # The broker starts beside the copy, which is no backup of a whole directory.
     site.broker.stop()
