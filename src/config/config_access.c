@@ -111,7 +111,12 @@ static void warn_of_anonymous(const struct config *c, struct config_report *repo
         report_add(report,
                    "one listener checks its clients, but those of another can delete topics without a "
                    "login: to prevent that, add IGGY_KAFKA_ANONYMOUS_RIGHTS=read-write");
-    if (!has_anonymous && is_chosen)
+
+    /* Without principals, the setting also lets a data directory with ACLs start (app/protections.c). */
+    const bool waives_acls = c->backend == BACKEND_EMBEDDED && c->anonymous_rights == ANONYMOUS_ALL &&
+                             !c->tls_principal_mapping_rules &&
+                             count_listeners(c, has_only_certificates) == c->kafka_count;
+    if (!has_anonymous && is_chosen && !waives_acls)
         report_add(report, "IGGY_KAFKA_ANONYMOUS_RIGHTS has no effect: each listener asks for a login or a "
                            "certificate");
 }

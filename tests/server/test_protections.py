@@ -9,6 +9,7 @@ import pytest
 
 from tests.bridge.kinds import APACHE
 from tests.server.test_passwords import ACCEPTED, REFUSED, by_iggy, by_plain, by_scram, by_scram_512
+from tests.support.authority import files_of
 from tests.support.builds import binary
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, mktopic
@@ -163,3 +164,13 @@ def test_a_directory_with_acls_needs_a_listener_that_applies_them(tmp_path):
             assert mktopic(Conn(server.bootstrap), f"t{topic}") == 0
 
     assert change_acls("DeleteAcls", "filters") == (0, False)
+
+
+def test_the_setting_that_waives_acls_does_not_count_as_needless(authority):
+    def warns(**more):
+        settings = files_of(authority.issue(), authority.ca) | {"ANONYMOUS_RIGHTS": "all"} | more
+        done = subprocess.run([binary(), "--check-config"], env=environment(settings), capture_output=True, text=True, timeout=60, check=True)
+        return "ANONYMOUS_RIGHTS has no effect" in done.stderr
+
+    assert not warns()
+    assert warns(TLS_PRINCIPAL_MAPPING_RULES="DEFAULT") and warns(SASL_ENABLED="true") and warns(ANONYMOUS_RIGHTS="read-write")
