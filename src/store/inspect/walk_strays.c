@@ -64,7 +64,8 @@ static struct listed_neighbours neighbours_of(const struct folder_walk *w,
     for (struct listed_file *f = backup_list_next(&w->list, prefix, NULL); f;
          f = backup_list_next(&w->list, prefix, f)) {
         const int64_t base = file_name_offset(f->path + len, SEGMENT_LOG);
-        const bool is_earlier = base >= 0 && base<segment->name.offset, is_later = base> segment->name.offset;
+        const bool is_earlier = base >= 0 && base < segment->name.offset;
+        const bool is_later = base > segment->name.offset;
         if (f->fault == LISTED_EXTRA) {
             found.has_earlier_extra |= is_earlier;
             found.next_extra = is_later ? MIN(found.next_extra, base) : found.next_extra;
