@@ -82,14 +82,15 @@ static int find_data_dir(const struct config *config, const struct invocation *c
 }
 
 /* The broker's volume outlasts a container. Otherwise the backup's place is where the user keeps data. */
-static int find_keep_dir(const struct invocation *call, struct restore_facts *facts) {
+static int find_keep_dir(const struct invocation *call, bool may_use_data_dir, struct restore_facts *facts) {
     const char *named = option_value(call, "--keep-in");
     if (named && option_value(call, "--discard-live"))
         return commands_fail(EXIT_USAGE, "--keep-in and --discard-live exclude each other");
 
     char path[PATH_MAX];
-    const bool has_volume = facts->data_dir[0] && access(facts->data_dir, W_OK) == 0;
-    const char *given = named ? named : has_volume ? facts->data_dir : call->operand;
+    facts->keeps_in_data_dir =
+        !named && may_use_data_dir && facts->data_dir[0] && access(facts->data_dir, W_OK) == 0;
+    const char *given = named ? named : facts->keeps_in_data_dir ? facts->data_dir : call->operand;
     if (!realpath(given, path))
         return commands_fail(EXIT_FAILURE, "%s: %s" UNCHANGED, given, strerror(errno));
 
@@ -183,11 +184,26 @@ static int exec_client(const struct config *config, const struct invocation *cal
 
 /* What the client needs while it runs. */
 struct client_service {
+    const struct invocation *call;
+    struct restore_facts *facts; /* kept.parent is its keep_dir */
     struct private_broker backup;
     struct kept_topic kept;
     int link_fd, signals_fd; /* owned; -1: not open */
     bool has_lost_copy;      /* the client was killed for that, before it had changed anything */
 };
+
+/* NULL: the cause is printed. */
+static const char *take_step(struct client_service *s, const struct keep_request *request) {
+    switch (request->step) {
+    case KEEP_LEAVE:
+        return find_keep_dir(s->call, false, s->facts) ? NULL : s->facts->keep_dir;
+    case KEEP_OPEN:
+        return kept_topic_open(&s->kept, request->cluster_id) ? s->kept.scratch.path : NULL;
+    case KEEP_SEAL:
+        return kept_topic_seal(&s->kept) ? s->kept.path : NULL;
+    }
+    return NULL;
+}
 
 static void serve_request(struct client_service *s) {
     struct keep_request request;
@@ -197,8 +213,9 @@ static void serve_request(struct client_service *s) {
         return;
     }
 
-    if (request.step == KEEP_OPEN ? kept_topic_open(&s->kept, request.cluster_id) : kept_topic_seal(&s->kept))
-        snprintf(path, sizeof path, "%s", request.step == KEEP_OPEN ? s->kept.scratch.path : s->kept.path);
+    const char *result = take_step(s, &request);
+    if (result)
+        snprintf(path, sizeof path, "%s", result);
     (void)send(s->link_fd, path, sizeof path, MSG_NOSIGNAL); /* a client that has ended needs none */
 }
 
@@ -229,9 +246,9 @@ static int await_client(pid_t client, struct client_service *s) {
     return status;
 }
 
-static int run_client(const struct config *config, const struct invocation *call,
-                      const struct scratch_dir *scratch, struct restore_facts *facts,
+static int run_client(const struct config *config, const struct scratch_dir *scratch,
                       struct client_service *s) {
+    struct restore_facts *facts = s->facts;
     sigset_t signals, before;
     sigemptyset(&signals);
     sigaddset(&signals, SIGCHLD);
@@ -255,7 +272,7 @@ static int run_client(const struct config *config, const struct invocation *call
     if (client == 0) {
         close(s->link_fd);
         sigprocmask(SIG_SETMASK, &before, NULL);
-        _exit(exec_client(config, call, scratch->path));
+        _exit(exec_client(config, s->call, scratch->path));
     }
 
     file_close(&facts->link_fd);
@@ -295,12 +312,14 @@ int topic_restore_run(const struct config *config, const struct invocation *call
     if (!code)
         code = find_data_dir(config, call, &facts);
     if (!code)
-        code = find_keep_dir(call, &facts);
+        code = find_keep_dir(call, true, &facts);
     if (code)
         return code;
 
     struct scratch_dir scratch;
-    struct client_service service = {.kept = {.config = config, .topic = topic, .parent = facts.keep_dir},
+    struct client_service service = {.call = call,
+                                     .facts = &facts,
+                                     .kept = {.config = config, .topic = topic, .parent = facts.keep_dir},
                                      .link_fd = -1,
                                      .signals_fd = -1};
     char copy[SCRATCH_PATH_BYTES + sizeof "/copy"];
@@ -318,7 +337,7 @@ int topic_restore_run(const struct config *config, const struct invocation *call
             commands_fail(EXIT_FAILURE, "the copy in %s can't be served. Check that there is room" UNCHANGED,
                           scratch_dir_parent());
     if (!code)
-        code = run_client(config, call, &scratch, &facts, &service);
+        code = run_client(config, &scratch, &service);
 
     private_broker_stop(&service.backup);
     kept_topic_finish(&service.kept, !code && option_value(call, "--execute"));

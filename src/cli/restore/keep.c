@@ -24,6 +24,16 @@ static const char *ask_parent(struct restore_plan *p, struct keep_request reques
     return has_response && path[0] ? path : NULL;
 }
 
+bool plan_place_copy(struct restore_plan *p) {
+    if (!p->facts.keeps_in_data_dir || plan_owns_data_dir(p))
+        return true;
+
+    const char *path = ask_parent(p, (struct keep_request){.step = KEEP_LEAVE});
+    if (path)
+        memcpy(p->facts.keep_dir, path, sizeof p->facts.keep_dir);
+    return path != NULL;
+}
+
 static bool run_import(struct import_job *job, enum import_mode mode) {
     job->mode = mode;
     const bool has_succeeded = job_run(job) == EXIT_SUCCESS;

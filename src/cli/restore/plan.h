@@ -126,6 +126,9 @@ MUST_USE bool plan_check_room_again(struct restore_plan *p);
 
 /* ---- keep.c ---- */
 
+/* After the survey: keeps the copy out of another broker's data directory. False: the cause is printed. */
+MUST_USE bool plan_place_copy(struct restore_plan *p);
+
 /* Copies the live topic to a lasting directory. Changes nothing on the broker. False: the cause is printed. */
 MUST_USE bool plan_keep_live(struct restore_plan *p);
 

@@ -1,4 +1,4 @@
-/* What the two programs of `restore --topic` share: files in its temporary directory, and two requests. */
+/* What the two programs of `restore --topic` share: files in its temporary directory, and some requests. */
 #ifndef CLI_RESTORE_RESTORE_FILES_H
 #define CLI_RESTORE_RESTORE_FILES_H
 
@@ -31,16 +31,18 @@ struct restore_facts {
     bool must_own_data_dir; /* the user has named the broker by that directory */
 
     char keep_dir[PATH_MAX]; /* in which the copy of the live topic is created */
+    bool keeps_in_data_dir;  /* by default, so KEEP_LEAVE applies if the broker uses another directory */
 };
 
 /*
  * The response to each is a path of PATH_MAX bytes, or an empty one after a printed error.
  *
- * KEEP_OPEN  start an empty private broker. The path is the directory with its RESTORE_CLIENT_FILE
- * KEEP_SEAL  stop it, and make its data a lasting directory, which the path names
+ * KEEP_LEAVE  make the copy beside the backup, and not in data_dir. The path is the new keep_dir
+ * KEEP_OPEN   start an empty private broker. The path is the directory with its RESTORE_CLIENT_FILE
+ * KEEP_SEAL   stop it, and make its data a lasting directory, which the path names
  */
 struct keep_request {
-    enum { KEEP_OPEN, KEEP_SEAL } step;
+    enum { KEEP_LEAVE, KEEP_OPEN, KEEP_SEAL } step;
     char cluster_id[RESTORE_ID_BYTES]; /* of the running broker */
 };
 #endif

@@ -140,6 +140,8 @@ int restore_tool_run(char **words) {
     p->job.target = plan_broker_side(p);
     plan_private_side(p, p->scratch_path, &p->job.source, "backup");
     plan_survey(p);
+    if (!plan_place_copy(p))
+        give_up();
     plan_print(p);
 
     plan_prepare_import(p, &p->job, &p->own, RESTORE_STATE_FILE);

@@ -65,6 +65,11 @@ def test_the_backup_of_another_cluster_needs_an_option_that_names_it(site, tmp_p
 def test_a_data_directory_must_be_that_of_the_broker_and_gets_the_copy(site, tmp_path):
     with started(tmp_path / "other") as other:
         assert "is not the one that uses" in site.refusal(f"--data-dir={other.broker.data}")
+
+        # Beside an address, the variable names no broker, and its directory gets no copy.
+        output = site.run("--execute", IGGY_KAFKA_DATA_DIR=str(other.broker.data))
+        assert f"a new directory in {tmp_path}," in output
+        assert len(copies(tmp_path)) == 1 and not copies(other.broker.data)
     assert "none uses" in site.run("--execute", f"--data-dir={other.broker.data}", code=2)
 
     output = site.run("--execute", f"--data-dir={site.broker.data}")
