@@ -106,12 +106,13 @@ static void produce_explain(struct request *r, const struct backend_append_part 
     if (d->code)
         return;
 
+    const char *reason = part->reason ? part->reason : status_text(part->status);
     if (part->status == ST_TOO_BIG) {
-        const char *reason = part->reason ? part->reason : status_text(part->status);
         d->cause = arena_printf(&r->arena, "%s%s The request has %d bytes for the partition.", reason,
                                 reason[strlen(reason) - 1] == '.' ? "" : ".", part->records.len);
         d->setting = part->size_setting ? part->size_setting : "IGGY_KAFKA_MAX_FRAME_SIZE";
     } else if (part->status == ST_BAD_REPLICAS) {
+        d->cause = str_of(reason); /* a response before v8 has no message */
         d->setting = "IGGY_KAFKA_ACCEPT_VOLATILE";
     } else if (part->status == ST_NO_KEY) {
         d->cause = STR("A record has no key, and the topic is compacted.");

@@ -54,8 +54,8 @@ def create(bridge, topic, options=()):
     replace(bridge, topic, options, exists=False)
 
 
-def send(conn, topic, acks=-1):
-    return perr(produce(conn, [(topic, 0, batch([(None, b"record")]))], v=9, acks=acks, timeout=30000))
+def send(conn, topic, acks=-1, version=9):
+    return perr(produce(conn, [(topic, 0, batch([(None, b"record")]))], v=version, acks=acks, timeout=30000))
 
 
 def restart(bridge, **settings):
@@ -73,6 +73,9 @@ def test_acks_all_is_refused_with_the_remedy_until_the_operator_accepts_the_risk
     with started(kind) as bridge:
         create(bridge, "native")
         with connect(bridge) as conn:
+            assert send(conn, "native", version=7)["err"] == NOT_ENOUGH_REPLICAS
+            bridge.gateway.wait_for_line(REMEDY)  # that version has no room for a message
+
             for _ in range(3):
                 answer = send(conn, "native")
                 assert answer["err"] == NOT_ENOUGH_REPLICAS and REMEDY in answer["msg"], answer
