@@ -8,11 +8,12 @@ import pytest
 from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 
 from tests.bridge.kinds import ONE_NODE
+from tests.operations.console.api_client import HTTP, Api
 from tests.support.asks import connect, write
 from tests.support.deployment import deployment
 from tests.support.direct import Direct
 from tests.support.faults import Faults, Plan
-from tests.support.kwire import batch, list_offset, mktopic, pparts, produce
+from tests.support.kwire import batch, list_offset, mktopic, perr, pparts, produce
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
@@ -108,13 +109,18 @@ def test_several_clients_search_many_partitions_at_once(bridge):
 
 @pytest.mark.release("packages")
 def test_a_scan_outlasts_its_request_and_librdkafka_gets_no_offset_before_its_end():
-    with deployment("0.12", between=Faults, TOPIC_DURABILITY="buffered") as bridge:
+    with deployment("0.12", between=Faults, TOPIC_DURABILITY="buffered", **HTTP) as bridge, connect(bridge) as conn:
         fill(bridge, "slow", range(200))
         before = bridge.proxy.reply_bytes
         bridge.proxy.begin(Plan(delay=1, delay_max=0.5))
+        conn.send("ListOffsets", 7, {"topics": [{"name": "slow", "parts": [{"p": 0, "ts": time_of(199)}]}]})
         with pytest.raises(KafkaException) as raised:
             batch_at(bridge, "slow", 199)
         assert raised.value.args[0].code() == KafkaError.NOT_LEADER_FOR_PARTITION
+
+        assert perr(conn.recv(SECONDS))["err"] == KafkaError.NOT_LEADER_FOR_PARTITION
+        assert Api(bridge.gateway).items("clients", sort="error")[0]["last_error"]["cause"].startswith("A search by time")
+        bridge.gateway.wait_for_line("a search by time has timed out")
 
         bridge.proxy.calm()
         wait_until(lambda: bridge.proxy.reply_bytes - before > 99 * MIB, "the scan continues", SECONDS)

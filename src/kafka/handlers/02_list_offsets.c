@@ -14,6 +14,7 @@
  */
 #include <stdlib.h>
 
+#include "base/logging.h"
 #include "base/search.h"
 #include "kafka/brokers.h"
 #include "kafka/errors.h"
@@ -73,9 +74,20 @@ static struct list_offsets_res_partition *next_open(const struct list_offsets *l
  * librdkafka repeats a search by time after REQUEST_TIMED_OUT. But if that succeeds, the call returns no error
  * and the first attempt's offset -1, which means the end of the partition (D3-5).
  */
-static int16_t part_error(const struct backend_offset_part *part) {
-    const bool is_by_time = part->kind == OFFSET_BY_TIME || part->kind == OFFSET_MAX_TIME;
-    return part->status == ST_TIMED_OUT && !is_by_time ? KERR_REQUEST_TIMED_OUT : kerr_of_read(part->status);
+static int16_t part_error(struct request *r, const struct backend_offset_part *part) {
+    if (part->status != ST_TIMED_OUT)
+        return kerr_of_read(part->status);
+    if (part->kind != OFFSET_BY_TIME && part->kind != OFFSET_MAX_TIME)
+        return KERR_REQUEST_TIMED_OUT;
+
+    log_line_limited(LOG_INFO, "kafka", "a search by time has timed out, and the client must repeat it",
+                     LSTR("topic", part->topic), LINT("partition", part->partition));
+    r->failure.error = KERR_NOT_LEADER_OR_FOLLOWER;
+    r->failure.topic = part->topic;
+    r->failure.cause =
+        STR("A search by time has timed out: the partition is large, or its storage is slow or "
+            "unreachable. The client must repeat it.");
+    return KERR_NOT_LEADER_OR_FOLLOWER;
 }
 
 static void list_offsets_on_found(struct op *op) {
@@ -86,7 +98,8 @@ static void list_offsets_on_found(struct op *op) {
         struct list_offsets_res_partition *out = next_open(l, &l->answered, &topic);
         const int32_t epoch = brokers_epoch(l->request, out->leader_epoch);
         bool finds_nothing = out->timestamp < 0 && specials[-out->timestamp].finds_nothing;
-        int16_t code = part->status ? part_error(part) : leader_epoch_error(out->leader_epoch, epoch);
+        int16_t code =
+            part->status ? part_error(l->request, part) : leader_epoch_error(out->leader_epoch, epoch);
         *out = nothing_found(out->partition_index, code);
         if (code != KERR_NONE || part->offset < 0 || finds_nothing)
             continue;
