@@ -6,6 +6,7 @@ import struct
 
 import pytest
 
+from tests.bridge.kinds import APACHE
 from tests.support import effort, kwire, wire
 from tests.support.asks import EARLIEST, LATEST, TOPIC_RESOURCE, connect, done
 from tests.support.bridge import another_gateway
@@ -32,7 +33,7 @@ class History:
         self.stack, self.dice, self.kind, self.is_embedded = stack, dice, kind, kind == "embedded"
         self.deployed = stack.enter_context(deployment(kind, iggy=True))
         self.conn = stack.enter_context(connect(self.deployed))
-        assert kwire.mktopic(self.conn, TOPIC, 1, CONFIGS) == 0
+        assert kwire.mktopic(self.conn, TOPIC, 1, CONFIGS, rf=-1) == 0
 
         self.other = self.deployed if self.is_embedded else stack.enter_context(another_gateway(self.deployed))
         self.records, self.live_ms = [], kwire.NOW - HOUR_MS
@@ -110,11 +111,11 @@ class History:
     # ---- removals and restarts ----
 
     def delete_records(self):
-        """The embedded log deletes up to any offset, and Iggy a closed segment."""
+        """The embedded log deletes up to any offset, and Iggy a closed segment. In a cluster, only the primary would."""
         if self.is_embedded:
             parts = [{"p": 0, "off": self.dice.choice(self.records)[0]}]
             done(kwire.perr(self.conn.rq("DeleteRecords", 1, {"topics": [{"name": TOPIC, "parts": parts}], "timeout": 30_000})))
-        elif sum(size for *_, size in self.records) > 2 * MIB:
+        elif self.kind != "apache-cluster" and sum(size for *_, size in self.records) > 2 * MIB:
             with self.iggy() as iggy:
                 iggy.call(wire.DELETE_SEGMENTS, wire.ident("kafka") + wire.ident(TOPIC) + struct.pack("<II", 0, 1))
             wait_until(lambda: self.listed(EARLIEST)["off"] > self.records[0][0], "a later start", SECONDS)
@@ -133,7 +134,7 @@ class History:
             self.deployed.back_up_iggy()
 
 
-@pytest.mark.parametrize("kind", ["embedded", "node", pytest.param("apache", marks=pytest.mark.apache(build="asan"))])
+@pytest.mark.parametrize("kind", ["embedded", "node", *APACHE])
 def test_a_search_by_time_has_the_result_of_a_plain_scan(kind):
     dice = random.Random(effort.seed())
     with contextlib.ExitStack() as stack:
