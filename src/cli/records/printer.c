@@ -111,7 +111,8 @@ static void put_text(struct record_printer *p, struct str text) {
 
 static void put_number(struct record_printer *p, const char *label, int64_t number) {
     char text[64];
-    put(p, text, (size_t)snprintf(text, sizeof text, "%s%" PRId64, label, number));
+    const int len = snprintf(text, sizeof text, "%s%" PRId64, label, number);
+    put(p, text, (size_t)len);
 }
 
 static int put_dumped(const char *bytes, size_t len, void *printer) {
