@@ -108,7 +108,7 @@ def test_a_migration_starts_over_and_rolls_back_with_one_topic(site, tmp_path, a
         target.write([b"juice"], committed=2)
         moved = target.state()
 
-        site.words["orders"] = TOPIC.replace(".", r"\.")  # as step 2 says
+        site.words["orders"] = TOPIC
         steps = [f"{delete} {CLIENT_OPTION}", *(f"{command} {BOTH_FILES}" for command in copy_back)]
         assert site.paste(" &&\n".join(steps)) == 0
         assert site.state() == before | {TOPIC: moved[TOPIC]}
