@@ -156,7 +156,7 @@ def test_permissions_for_a_prefix_prove_a_pattern_within_it(copied):
 
 @sources("embedded")
 def test_the_acl_of_an_application_closes_its_groups(copied):
-    copied.source.set_acls(*READS[:2], LISTS, "allow app read group audit*")
+    copied.source.set_acls(*READS[:2], LISTS, "allow mover all group __unnamed_groups", "allow app read group audit*")
     output = verify(copied, "Not ")
     assert_one_error(output, "group audit*:", "Grant")
     verify(copied, "Equal", *advised(output))
