@@ -154,9 +154,10 @@ class Move:
         return self.prefix + word
 
     def command(self, *options):
-        """Later options replace earlier ones."""
+        """Later options replace earlier ones. Repeated selections add up, so a given one leaves out the prefix."""
         sides = [f"--from={self.source.bootstrap}", f"--to={self.target.bootstrap}", f"--state={self.state}"]
-        selection = [f"--topics={self.prefix}.*", f"--groups={self.prefix}.*"] if self.prefix else []
+        given = {str(word).partition("=")[0] for word in (*self.options, *options)}
+        selection = [f"{option}={self.prefix}.*" for option in ("--topics", "--groups") if self.prefix and option not in given]
         return [self.program or binary(), "import", *sides, *selection, *self.options, *options]
 
     def start(self, *options, **arguments):
