@@ -127,6 +127,10 @@ int64_t store_retired_bytes(const struct store *s);
 /* How often a file of a partition could not be opened for a read, or not be read, since the start. */
 int64_t store_failed_reads(const struct store *s);
 
+/* Values in the catalog. The second is the setting CLUSTER_ID of the last start, or empty, and hides the first. */
+#define STORE_CLUSTER_ID_KEY    "cluster.id"
+#define STORE_CONFIGURED_ID_KEY "cluster.id.configured"
+
 /* Single values in the catalog, for example the cluster id. *out: owned by the caller (mem_free); NULL: not set. Statuses as store_topic_create. */
 MUST_USE enum status store_value_get(struct store *s, const char *key, char **out);
 MUST_USE enum status store_value_set(struct store *s, const char *key, const char *value);

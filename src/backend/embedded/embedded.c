@@ -16,9 +16,7 @@
 #include "store/store_journal.h"
 #include "store/store_offsets.h"
 
-#define CLUSTER_ID_KEY    "cluster.id"
-#define CONFIGURED_ID_KEY "cluster.id.configured"
-#define WAIT_STEP_US      1000
+#define WAIT_STEP_US 1000
 
 /* Unsaved uptime that is worth a change of the catalog: during a run, and at its end. */
 #define UPTIME_UPKEEP_MS (10 * UPKEEP_MS)
@@ -84,9 +82,9 @@ static void on_partition_deleted(void *writer) {
 static enum status cluster_id_settle(struct embedded *b, const char *configured) {
     /* A backup shows by this value which cluster it is of. A full disk must not stop the start for that. */
     char *noted = NULL;
-    if (!store_value_get(b->store, CONFIGURED_ID_KEY, &noted) &&
+    if (!store_value_get(b->store, STORE_CONFIGURED_ID_KEY, &noted) &&
         strcmp(noted ? noted : "", configured ? configured : "") != 0 &&
-        store_value_set(b->store, CONFIGURED_ID_KEY, configured ? configured : ""))
+        store_value_set(b->store, STORE_CONFIGURED_ID_KEY, configured ? configured : ""))
         log_line(LOG_INFO, "store", "the configured cluster id is not stored, so backups do not show it");
     mem_free(noted);
 
@@ -94,7 +92,7 @@ static enum status cluster_id_settle(struct embedded *b, const char *configured)
         b->cluster_id = mem_text(str_of(configured));
         return b->cluster_id ? ST_OK : ST_NO_MEMORY;
     }
-    enum status st = store_value_get(b->store, CLUSTER_ID_KEY, &b->cluster_id);
+    enum status st = store_value_get(b->store, STORE_CLUSTER_ID_KEY, &b->cluster_id);
     if (st || b->cluster_id)
         return st;
     char made[UUID_TEXT_BYTES];
@@ -102,7 +100,7 @@ static enum status cluster_id_settle(struct embedded *b, const char *configured)
     if (getrandom(&random, sizeof random, 0) != (ssize_t)sizeof random)
         return ST_IO;
     uuid_text(&random, made);
-    st = store_value_set(b->store, CLUSTER_ID_KEY, made);
+    st = store_value_set(b->store, STORE_CLUSTER_ID_KEY, made);
     if (st)
         return st;
     b->cluster_id = mem_text(str_of(made));

@@ -52,10 +52,6 @@ struct store_inspection {
     struct store_error error; /* after any status but ST_OK */
 };
 
-/* Values in the catalog. The second is the setting CLUSTER_ID of the last start, or empty, and hides the first. */
-#define STORE_CLUSTER_ID_KEY    "cluster.id"
-#define STORE_CONFIGURED_ID_KEY "cluster.id.configured"
-
 /* Where a backup or a data directory is from. */
 struct store_origin {
     char cluster_id[256]; /* that clients have seen, cut to the room; empty: not stored */
