@@ -7,11 +7,12 @@ from . import rows
 SYNCING = ("kafka-sync", "log", "control-log", "old-log", "bridge-sync")  # before they answer acks=all
 WITH_ACKS_ALL = {row.title for row in rows.ROWS if row.has_acks_all}
 WITH_ACKS_ALL |= {row.title for row in short_rows.ROWS if row.has_acks_all}
+WITH_FRESH_READS = {row.title for row in rows.ROWS if row.has_fresh_reads}
 
 
 def waits_for_disk(title: str, server: str) -> bool:
     """Whether the server's result in the row with this title includes its syncs."""
-    return title in WITH_ACKS_ALL and server in SYNCING
+    return (title in WITH_ACKS_ALL and server in SYNCING) or (title in WITH_FRESH_READS and server == "log")
 
 
 def equal_peer(title: str, server: str) -> str:

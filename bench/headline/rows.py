@@ -54,6 +54,11 @@ class Row:
         return (writes or self.has_services) and "acks=1" not in self.producer
 
     @property
+    def has_fresh_reads(self) -> bool:
+        """The result is that of a consumer of new records, which the log syncs before it serves them."""
+        return self.load in ("sustained", "latency")
+
+    @property
     def has_perf_test(self) -> bool:
         return self.load in ("perf_write", "perf_read") or self.is_first_run
 
@@ -71,9 +76,9 @@ class Row:
 
 
 def latency(mb_per_second: int) -> Row:
-    goals = (at_least(1), at_least(1, server="bridge"))
+    goals = (unsynced(1), at_least(1, server="bridge"))
     title = f"end to end at {mb_per_second} MB/s"
-    return Row(title, "latency", ALL, goals, "p99 ms", producer=PROMPT, mb_per_second=mb_per_second)
+    return Row(title, "latency", WITH_NOSYNC, goals, "p99 ms", producer=PROMPT, mb_per_second=mb_per_second)
 
 
 def distant(load: str, round_trip_ms: int, *goals: Goal) -> Row:
@@ -134,8 +139,8 @@ def efficiency(ratio: float, server: str) -> Goal:
 
 # A server that never syncs must keep more than the kernel leaves unwritten, or its segments never reach the disk.
 # Releases before RETENTION_CHECK_MS check retention too rarely, so these two rows have no old-log.
-SUSTAINED = Row("sustained, acks=1", "sustained", ("kafka", "log", *BRIDGES),
-                (at_least(1.2), at_least(1.1, server="bridge")), producer=("acks=1", *BULK), segments_kept=6)
+SUSTAINED = Row("sustained, acks=1", "sustained", ("kafka", "log-nosync", "log", *BRIDGES),
+                (unsynced(1.2), at_least(1.1, server="bridge")), producer=("acks=1", *BULK), segments_kept=6)
 DURABLE = Row("sustained, acks=all", "sustained", ("kafka-sync", "kafka", "log-nosync", "log", "bridge-sync"),
               (unsynced(1), at_least(1), at_least(3, "kafka-sync"), at_least(1, "kafka-sync", "bridge-sync")),
               producer=BULK, segments_kept=2)
