@@ -3,6 +3,7 @@
 #include "backend/embedded/embedded.h"
 #include "base/mem.h"
 #include "iggy/tlv.h"
+#include "iggy_server/client.h"
 #include "iggy_server/topic_options.h"
 
 struct ends_lookup {
@@ -45,6 +46,18 @@ void describe_await_ends(struct command *cmd, int32_t first, int32_t end, void (
 
     op_init(&lookup->call.op, cmd->loop, ends_on_found);
     backend_offsets(cmd->server->settings.backend, &lookup->call);
+}
+
+void describe_await_topic(struct command *cmd, void (*then)(struct command *cmd)) {
+    const int32_t count = topic_partitions_count(cmd->topic);
+    for (int32_t i = 0; i < count; i++) {
+        if (end_is_pending(cmd->topic, i)) {
+            client_run_alone(cmd->client, cmd); /* a later change of the topic must not overtake it */
+            describe_await_ends(cmd, i, count, then);
+            return;
+        }
+    }
+    then(cmd);
 }
 
 static void add_size(struct partition *p, int64_t end, uint64_t *size_bytes, uint64_t *messages_count) {

@@ -16,6 +16,8 @@ MUST_USE enum status describe_topic_options(struct command *cmd, const struct to
  * their acknowledged messages are visible, which may be at once. Or refuses the command. On the loop.
  */
 void describe_await_ends(struct command *cmd, int32_t first, int32_t end, void (*then)(struct command *cmd));
+/* The same for all its partitions. Call it from the handler itself: a command that waits runs alone. */
+void describe_await_topic(struct command *cmd, void (*then)(struct command *cmd));
 /* Of cmd->topic, as far as its messages are visible. */
 MUST_USE enum status describe_partitions(struct command *cmd, uint32_t count, struct iggy_partition **out);
 /* topics: all of the stream. */

@@ -60,7 +60,7 @@ void command_get_topic(struct command *cmd) {
     else if (code)
         command_refuse(cmd, code);
     else
-        describe_await_ends(cmd, 0, topic_partitions_count(cmd->topic), get_topic_answer);
+        describe_await_topic(cmd, get_topic_answer);
 }
 
 static bool topic_entry(struct command *cmd, const void *item, struct page_entry *out) {
@@ -128,7 +128,7 @@ void command_get_partitions(struct command *cmd) {
     if (code)
         command_refuse(cmd, code);
     else
-        describe_await_ends(cmd, 0, topic_partitions_count(cmd->topic), get_partitions_answer);
+        describe_await_topic(cmd, get_partitions_answer);
 }
 
 /* SDKs of 0.12 ask for the route before they poll and send, so each of these permissions is sufficient. */
