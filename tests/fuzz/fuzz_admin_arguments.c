@@ -8,18 +8,34 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+/* A translation escapes the dots of names, so the checks compare texts without such escapes. */
+static const char *with_plain_dots(struct arena *a, const char *text) {
+    char *plain = arena_take_array(a, char, strlen(text) + 1), *to = plain;
+    ASSERT_ALWAYS(plain);
+    for (; *text; text++)
+        if (text[0] != '\\' || text[1] != '.')
+            *to++ = *text;
+    *to = '\0';
+    return plain;
+}
+
+static bool is_kept(struct arena *a, const struct name_pattern *p, const char *word) {
+    return strcmp(with_plain_dots(a, p->text), with_plain_dots(a, word)) == 0;
+}
+
 /* Without regcomp, which needs gigabytes for some short patterns. */
 static void translate_pattern(struct arena *a, const char *word) {
     struct name_pattern p;
     if (!name_pattern_translate(a, word, PATTERN_KAFKA, &p))
-        ASSERT_ALWAYS(!strpbrk(p.text, "\\, ") && (strchr(word, '[') || !strstr(p.text, "**")));
+        ASSERT_ALWAYS(!strpbrk(with_plain_dots(a, p.text), "\\, ") &&
+                      (strchr(word, '[') || !strstr(p.text, "**")));
 
     const bool has_digit_escape = strcasestr(word, "\\d");
-    const bool is_kept = !name_pattern_translate(a, word, PATTERN_POSIX, &p) && strcmp(p.text, word) == 0;
-    ASSERT_ALWAYS(is_kept || has_digit_escape);
+    ASSERT_ALWAYS((!name_pattern_translate(a, word, PATTERN_POSIX, &p) && is_kept(a, &p, word)) ||
+                  has_digit_escape);
 
     if (!name_pattern_translate(a, word, PATTERN_POSIX_OR_LIST, &p))
-        ASSERT_ALWAYS(strcmp(p.text, word) == 0 || has_digit_escape || strchr(word, ','));
+        ASSERT_ALWAYS(is_kept(a, &p, word) || has_digit_escape || strchr(word, ','));
 }
 
 static void parse_settings(struct arena *a, const char *word) {

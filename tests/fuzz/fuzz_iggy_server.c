@@ -209,7 +209,8 @@ static void world_begin(void) {
     require(!embedded_new(&log, &world.backend, &error));
     world.store = embedded_store(world.backend);
     require(!users_open(world.store, ROOT, ROOT, &world.users, generated));
-    const struct iggy_server_settings settings = {.version_least = IGGY_0_11,
+    const struct iggy_server_settings settings = {.bind_address = "127.0.0.1:0",
+                                                  .version_least = IGGY_0_11,
                                                   .version_newest = IGGY_NEWEST,
                                                   .cluster_id = "fuzz",
                                                   .data_dir = world.dir,

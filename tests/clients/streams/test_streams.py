@@ -84,8 +84,9 @@ def test_a_killed_application_goes_on_at_its_counts(where, tmp_path):
             before = words.counts()["word0"]
             second.until("new counts", lambda: words.counts()["word0"] > before)
             second.kill()
-    if where.name == "embedded":  # so --all has Streams without any option, and needs no further JVM
-        where.gateways[0].settings, application.client = RUN_SETTINGS, {"bootstrap.servers": where.bootstrap}
+    if where.name == "embedded":  # so --all has Streams without authentication, and needs no further JVM
+        where.gateways[0].settings = RUN_SETTINGS | {"ANONYMOUS_RIGHTS": "all"}  # the directory has ACLs
+        application.client = {"bootstrap.servers": where.bootstrap}
         where.restart()
     words.send(20)
     with application.start("third", group_instance_id="static") as third:

@@ -249,11 +249,11 @@ def test_other_options_are_refused_by_name(tools):
 def test_the_last_of_repeated_options_counts(tools):
     """Kafka's tools refuse these lines, but the image has always taken them."""
     producer = "--compression-codec lz4 --producer.property compression.type=none --producer-config /dev/null --command-property enable.auto.commit=f"
-    ends(tools.start("producer", f"--broker-list {tools.address} --topic {tools.topic} {producer}"), text=b"a\rb\r")
+    ends(tools.start("producer", f"--broker-list {tools.address} --topic {tools.topic} {producer}"), text=b"a b\r")
 
     consumer = "--command-property auto.offset.reset=latest --from-beginning --max-messages 9 --max-messages 01 --consumer.property acks=1"
     group = f"--consumer-config /dev/null --group --other --consumer-property group.id={tools.topic}"
-    assert ends(tools.start("consumer", f"{consumer} {group} --property value.deserializer=my.StringDeserializer")) == b"a\rb\n"
+    assert ends(tools.start("consumer", f"{consumer} {group} --property value.deserializer=my.StringDeserializer")) == b"a b\n"
     assert tools.committed() == 1
 
 
