@@ -88,7 +88,7 @@ def test_each_query_of_the_alerts_and_the_dashboard_has_its_series(network, prom
     (tmp_path / "keys.json").write_bytes(key_set(SigningKey(tmp_path, "key").jwk()))
 
     log = deploy("embedded", host=network.host("log"), iggy=True, **HTTP)
-    gateway = deploy("0.12", gateways=1, network=network, **HTTP)[1]
+    gateway = deploy("cluster", gateways=1, network=network, **HTTP)[1]  # only a cluster has the gauges of replicas
     secured = deploy("embedded", host=network.host("secured"), iggy=True,
                      **HTTP | files_of(authority.issue(days=30), str(client_ca)) | oauth_settings(tmp_path / "keys.json"))
 

@@ -27,7 +27,8 @@ MINUTE_MS = 60_000
 
 @pytest.fixture(params=["embedded", pytest.param("apache", marks=pytest.mark.apache)])
 def deployed(request, deploy):
-    return deploy(request.param, iggy=True)
+    settings = {"ACCEPT_VOLATILE": "true"} if request.param == "apache" else {}  # Iggy clients create the topics
+    return deploy(request.param, iggy=True, **settings)
 
 
 @pytest.fixture
