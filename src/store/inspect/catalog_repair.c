@@ -36,6 +36,7 @@ static bool find_rebuild(const struct folder_walk *w, const struct catalog_snaps
 
 /* All at once and before the mark, so that an interrupted repair does not leave them in two directories. */
 static enum status keep_originals(const struct folder_walk *w) {
+    /* NOLINTNEXTLINE(bugprone-suspicious-missing-comma): the macros join literals */
     static const char *const names[] = {CATALOG_COPY_FILE, CATALOG_WITNESS_FILE, CATALOG_WAL_FILE,
                                         CATALOG_FILE, CATALOG_SUM_FILE};
     enum status st = ST_OK;
