@@ -120,24 +120,23 @@ static void check_start(struct import_run *r, struct import_part *p, const char 
     if ((known.first <= gap.first && known.end >= gap.end) || gaps_accept(r, p, gap))
         return;
 
-    const char *pattern = p->topic->name;
     if (reader)
         run_stop_part(r, p,
                       "the source has deleted the offsets %" PRId64 " to %" PRId64
                       " before they were copied, and before the group %s had read them. Name an unused group "
                       "in --exclude-groups. To go on without them, copy with --accept-gaps=%s",
-                      gap.first, gap.end - 1, reader, pattern);
+                      gap.first, gap.end - 1, reader, p->topic->name);
     else if (may_have_old_keys)
         run_stop_part(r, p,
                       "the source has deleted the offsets %" PRId64 " to %" PRId64
                       " before they were copied, and they may have replaced or deleted keys that the target "
                       "has. To go on without them, copy with --accept-gaps=%s",
-                      gap.first, gap.end - 1, pattern);
+                      gap.first, gap.end - 1, p->topic->name);
     else
         run_defer_part(r, p,
                        "the source has deleted records before they were copied, and a group that cannot be "
                        "read may need them. To go on without them, copy with --accept-gaps=%s",
-                       pattern);
+                       p->topic->name);
 }
 
 void gaps_check_source(struct import_run *r) {

@@ -216,9 +216,6 @@ static inline bool job_writes(const struct import_job *job) {
 
 /* ---- selection.c ---- */
 
-/* Kafka's own topics, which are never copied. */
-bool topic_is_internal(const char *name);
-
 /* The topics of platforms, unless --topics is given. */
 bool job_excludes_by_default(const struct import_job *job, const char *topic);
 

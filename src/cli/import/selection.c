@@ -23,10 +23,6 @@ static const char *const platform_topics[] = {
     "_redpanda_e2e_probe",
 };
 
-bool topic_is_internal(const char *name) {
-    return topic_name_is_internal(str_of(name));
-}
-
 bool job_excludes_by_default(const struct import_job *job, const char *topic) {
     for (size_t i = 0; !job->topics && i < COUNT_OF(platform_topics); i++)
         if (fnmatch(platform_topics[i], topic, 0) == 0)
@@ -35,8 +31,9 @@ bool job_excludes_by_default(const struct import_job *job, const char *topic) {
 }
 
 bool job_selects_topic(const struct import_job *job, const char *name) {
-    return (!job->topics || name_pattern_matches(job->topics, name)) && !topic_is_internal(name) &&
-           !name_pattern_matches(job->excluded_topics, name) && !job_excludes_by_default(job, name);
+    return (!job->topics || name_pattern_matches(job->topics, name)) &&
+           !topic_name_is_internal(str_of(name)) && !name_pattern_matches(job->excluded_topics, name) &&
+           !job_excludes_by_default(job, name);
 }
 
 bool job_selects_group(const struct import_job *job, const char *name) {

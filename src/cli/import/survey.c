@@ -1,7 +1,9 @@
 #include "cli/import/survey.h"
-#include "cli/import/topic_notes.h"
 
 #include <stdlib.h>
+
+#include "base/internal_topics.h"
+#include "cli/import/topic_notes.h"
 
 #define FIRST_CONTACT_MS 10000
 #define WAVE_PARTITIONS  1000
@@ -117,7 +119,7 @@ static void list_topics(struct import_run *r) {
                                       .parts_count = t->partition_cnt,
                                       .row = {.kind = ROW_TOPIC, .name = t->topic}};
             r->parts_count += t->partition_cnt;
-        } else if (!topic_is_internal(t->topic)) {
+        } else if (!topic_name_is_internal(str_of(t->topic))) {
             exclude_topic(r, t->topic);
         }
     }

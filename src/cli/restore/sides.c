@@ -20,17 +20,10 @@ void plan_private_side(struct restore_plan *p, const char *directory, struct imp
         report_fatal("the %s can't be reached" UNCHANGED, name);
 }
 
-/* The import selects by patterns. Of the characters in a topic's name, only the dot means something there. */
+/* The import selects by patterns. As a pattern, a topic's name matches only that topic (name_pattern.h). */
 static const struct name_pattern *pattern_of_name(struct restore_plan *p) {
     struct name_pattern *pattern = NEEDED_ARRAY(&p->tool.arena, struct name_pattern, 1);
-    char *text = NEEDED_ARRAY(&p->tool.arena, char, 2 * strlen(p->name) + 1), *at = text;
-    for (const char *c = p->name; *c; c++) {
-        if (*c == '.')
-            *at++ = '\\';
-        *at++ = *c;
-    }
-
-    const char *refusal = name_pattern_compile(&p->tool.arena, text, PATTERN_POSIX, pattern);
+    const char *refusal = name_pattern_compile(&p->tool.arena, p->name, PATTERN_POSIX, pattern);
     if (refusal || !name_pattern_matches(pattern, p->name))
         report_fatal("%s is no name of a topic" UNCHANGED, p->name);
     return pattern;

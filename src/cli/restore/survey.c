@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/internal_topics.h"
 #include "cli/import/group_calls.h"
 #include "cli/import/reader.h"
 #include "cli/import/topic_calls.h"
@@ -243,7 +244,7 @@ int64_t plan_restored_offset(const struct restore_plan *p, const struct group_po
 
 void plan_survey(struct restore_plan *p) {
     view_init(p, &p->backup, &p->job.source);
-    if (p->backup.topic.parts_count == 0 || topic_is_internal(p->name))
+    if (p->backup.topic.parts_count == 0 || topic_name_is_internal(str_of(p->name)))
         report_fatal("%s is no topic that Kafka clients can write" UNCHANGED, p->name);
 
     view_init(p, &p->broker, &p->job.target);
