@@ -25,7 +25,7 @@ struct visit {
     int64_t deadline_ms;
     int status; /* of HTTP; after a failure, reason is the answer, whatever the route returns */
     char reason[QUERY_REASON_BYTES];
-    bool is_pending; /* with 503: the work goes on, and a later request gets its result */
+    bool is_pending; /* with 503: a search by time is still running, so the page repeats the request */
 };
 
 /* These record the first failure of a visit, and return NULL. subject: a noun, such as "topic". */

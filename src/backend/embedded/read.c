@@ -26,8 +26,9 @@
 #define AHEAD_BYTES_MIN ((int64_t)128 << 10)
 
 /*
- * A reader with so much more to read than its response can take waits for no sync, if another wait has ended
- * so recently. With one response for each sync, it could never catch up with a busy producer.
+ * A reader skips the wait for a sync if its backlog exceeds twice its response by BACKLOG_BYTES_MIN, and the
+ * partition's last wait ended less than BACKLOG_PAUSE_MS ago. With one sync for each response, the reader
+ * could never catch up with a busy producer.
  */
 #define BACKLOG_BYTES_MIN ((int64_t)1 << 20)
 #define BACKLOG_PAUSE_MS  100
@@ -284,8 +285,8 @@ static enum status part_get(struct read_state *state, struct backend_read_part *
 }
 
 /*
- * The end up to which a sync must make the partition visible, so that the reader gets what was acknowledged.
- * 0: none. The last visible batch does not count as a backlog, because a response can exceed its limits by it.
+ * Returns the offset up to which the partition must be synced before this read, or 0 if no sync is needed.
+ * The backlog excludes the last visible batch, because a response can exceed its limits by one batch.
  */
 static int64_t part_end_to_await(const struct backend_read *r, const struct backend_read_part *part,
                                  struct partition *p) {

@@ -28,7 +28,7 @@ static void keep_text(struct kept_settings *kept, const char *key, const char *v
     snprintf(kept->names + len, sizeof kept->names - len, ",%s", key);
 }
 
-/* For a limit that deletes more when it is lower. A negative one is none. */
+/* Keeps the old value of a limit, such as retention.ms, if the new value is lower. Negative: unlimited. */
 static void keep_limit(struct kept_settings *kept, const char *key, int64_t before, int64_t now) {
     if (now < 0 || (before >= 0 && now >= before))
         return;

@@ -6,8 +6,8 @@
  *           \                               | bulk, refused, or failed              |
  *            +------------------------------+-> sync_run: sync the segment ---------+
  *
- * Readers see only durable records (D2-120). One that needs others waits for the same job, and starts it if
- * there is none.
+ * Readers see only durable records (D2-120). A reader of unsynced records waits for the partition's sync job,
+ * and starts that job if it is not running.
  *
  * While requests are gathered (gathering.h), every job passes through the queue, where journal_run delays it.
  */

@@ -290,15 +290,15 @@ static void fail_output(struct record_printer *p, int error) {
     p->tool->has_failed = true;
 }
 
-/* FIONREAD also works after the reader has gone. */
+/* The bytes that remain in the pipe. FIONREAD also works after the reader has closed the pipe. */
 static int unread_bytes(void) {
     int count = 0;
     return ioctl(STDOUT_FILENO, FIONREAD, &count) == 0 ? count : 0;
 }
 
 /*
- * False: the pipe is not empty, and its reader has gone or a signal is overdue. The last wait also gives up,
- * because a program may read only after this process has ended.
+ * Waits until the pipe is empty. False: the reader has closed the pipe, or record_stop_is_overdue is set. With
+ * is_last the wait also ends after READER_MS, because a parent may read only after this process has exited.
  */
 static bool wait_for_reader(struct record_printer *p, bool is_last) {
     const int64_t late_ms = clock_ms() + READER_MS;

@@ -26,7 +26,7 @@ struct record_printer {
      * taken. The owner flushes before it changes the list.
      */
     rd_kafka_topic_partition_list_t *positions;
-    int64_t records_max;   /* no record follows so many */
+    int64_t records_max;   /* the limit of --max-messages */
     int64_t taken_count;   /* records that were added, or skipped on request */
     int64_t printed_count; /* of those, the ones that are written whole */
     bool has_stopped;      /* the output is closed or stuck, or a record cannot be printed */

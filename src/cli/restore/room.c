@@ -6,7 +6,8 @@
 #include "cli/admin/requests.h"
 #include "cli/restore/plan.h"
 
-#define STATE_BYTES     ((int64_t)16 << 20) /* of both state files with their write-ahead logs, without gaps */
+/* The space for the state files of both imports: a fixed part, and a part for each gap in the offsets. */
+#define STATE_BYTES     ((int64_t)16 << 20)
 #define STATE_GAP_BYTES 100
 
 struct broker_disk {

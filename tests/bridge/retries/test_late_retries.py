@@ -32,7 +32,7 @@ def test_a_late_retry_is_found_by_a_restarted_gateway_and_by_another(kind, prelo
         gateways.kill(1)
 
         if kind == "apache":
-            time.sleep(60 * LATE_MINUTES)
+            time.sleep(60 * LATE_MINUTES)  # the retry's age is the subject, and this server keeps the real clock
         else:
             (tmp_path / "minutes").write_bytes(bytes(LATE_MINUTES))
             monkeypatch.setenv("ASAN_OPTIONS", "verify_asan_link_order=0", prepend=":")

@@ -137,7 +137,7 @@ static void search_on_deadline(struct timer *t) {
 
 /* ---- turns ---- */
 
-/* Sets the next turn from the summary. TURN_NONE: no record matches, or nobody asks any more. */
+/* Sets the next turn from the summary. TURN_NONE: no record matches, or the search has expired. */
 static enum search_turn search_plan(struct timed_search *s) {
     const struct time_summary *summary = s->summary;
     const bool is_scanned = s->scanned_generation == summary->generation;

@@ -212,11 +212,11 @@ TEST(the_scan_of_a_time_search_outlasts_its_request) { /* D3-5 */
 
 TEST(the_scan_of_a_time_search_stops_when_nobody_asks) { /* D3-5 */
     (void)time_out_after(50);
-    usleep(200 * 1000);
+    usleep(200 * 1000); /* longer than the 100 ms for which the scan outlasts this request */
     fake_let_go(&rig.server);
 
     CHECK_EQ(offset_at(0), 0);
-    usleep(100 * 1000);
+    usleep(100 * 1000); /* to show that no further poll is sent */
     CHECK(polled_count() <= 2);
     rig_close(&rig);
 }

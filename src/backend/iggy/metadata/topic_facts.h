@@ -50,7 +50,7 @@ static inline bool facts_have_retention(const struct topic_facts *f) {
 void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream, const struct iggy_topic *t,
                     struct topic_facts *out);
 
-/* Whether a topic with so many replicas would refuse acks=all if it had is_buffered. Any thread. */
+/* Whether the gateway refuses acks=all for a buffered topic with replicas_count replicas. Any thread. */
 bool bridge_guards_acks_all(const struct bridge *b, int32_t replicas_count);
 
 /* For a client and for the log. */
@@ -93,8 +93,8 @@ static inline bool rules_ask_for_sync(const struct topic_rules *rules) {
 bool setting_asks_for_sync(struct backend_setting setting);
 
 /*
- * Takes out of a topic's view what has no effect on it: a request for a sync if it is not persisted, and a default
- * policy without delete while Iggy still applies its retention.
+ * Removes the settings without effect from a topic's view: flush.messages=1 and flush.ms=0 if the topic is not
+ * persisted, and a default cleanup.policy without delete while Iggy still applies the topic's retention.
  * defaults  the rules of a topic without own settings
  * view      of settings_view
  */
